@@ -3,18 +3,11 @@ package foxmq
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/foxmq/foxmq/internal/cluster/access"
-	"github.com/foxmq/foxmq/internal/cluster/membership"
-	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
-	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -79,126 +72,6 @@ func (i *instance) newAccessExchange() *access.Exchange {
 		return err
 	}
 	return e
-}
-
-type rosterRequest struct {
-	After string `json:"after"`
-}
-
-// defineRosterQuestion lets nodes ask members for the users that were removed from users.toml.
-func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.RosterPage] {
-	return rpc.Define(i.members, "removed-users", func(_ context.Context, r *rosterRequest) (users.RosterPage, error) {
-		// A newcomer's empty page would count as a vote. It waits only for older members, so not in a circle.
-		if i.users.IsNewcomer() {
-			return users.RosterPage{}, errors.New("this node is still fetching the rules of removed users")
-		}
-		return i.users.RosterPage(r.After), nil
-	}).ForFollowers()
-}
-
-// rosterPatience is how long a newcomer waits for an admitting member that is not connected. After a
-// start, it may only not have been reached yet.
-const rosterPatience = 10 * time.Second
-
-// rostersOf asks those members of a list that are still members.
-func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
-	lastContact := time.Now()
-
-	return func(ctx context.Context, after string) (pages []users.RosterPage, faulty int, enough bool) {
-		n := i.node.Node()
-		asked, present := list(n), n.List()
-		faulty = event.Members(len(asked.Members)).Faulty()
-
-		// A replacement has the number of the member that it replaces, so only the key tells them apart.
-		hasLeft := func(m membership.Member) bool { return present.Find(m.Key) < 0 }
-		members := membership.Numbers(slices.DeleteFunc(slices.Clone(asked.Members), hasLeft))
-		pages, errs := i.askPages(ctx, members, after)
-
-		silent := countSilent(members, errs, i.memberLinks())
-		spare := spareMembers(len(members), faulty)
-		if silent.all <= spare || silent.connected > spare {
-			lastContact = time.Now()
-		}
-		timedOut := time.Since(lastContact) > rosterPatience
-		enough = silent.acceptable(faulty, event.Members(len(present.Members)).Faulty(), timedOut) && ctx.Err() == nil
-
-		if enough && len(members)-silent.all <= faulty {
-			i.log.Warn("rules of removed users may be incomplete; the members that have them are down or removed",
-				zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older member"))
-		}
-		return pages, faulty, enough
-	}
-}
-
-// askPages returns each member's page of removed users, or its error.
-func (i *instance) askPages(ctx context.Context, members []int, after string) ([]users.RosterPage, []error) {
-	pages := make([]users.RosterPage, len(members))
-	errs := make([]error, len(members))
-
-	pace.Parallel(members, func(slot, member int) {
-		page, err := i.askRoster.One(ctx, member, &rosterRequest{After: after})
-		if err == nil {
-			pages[slot] = page
-		}
-		errs[slot] = err
-	})
-	return pages, errs
-}
-
-// spareMembers returns how many of a list's remaining members may be silent. The others must
-// outnumber the faulty ones. If even all of them do not, none is worth waiting for.
-func spareMembers(remaining, faulty int) int {
-	if remaining <= faulty {
-		return remaining
-	}
-	return min(faulty, remaining-faulty-1)
-}
-
-// silentMembers counts the members that have not sent their page of removed users.
-type silentMembers struct{ all, connected, asked int }
-
-func countSilent(members []int, errs []error, links []access.Link) (silent silentMembers) {
-	silent.asked = len(members)
-	for slot, err := range errs {
-		if err == nil || errors.Is(err, rpc.ErrOlder) { // older releases keep no roster
-			continue
-		}
-
-		silent.all++
-		if slices.ContainsFunc(links, func(l access.Link) bool { return l.Member == members[slot] }) {
-			silent.connected++
-		}
-	}
-	return silent
-}
-
-// acceptable reports whether a fetch goes on without the silent members. A failure that the cluster
-// tolerates must not keep logins out. But the asked list may tolerate fewer, and its members may be the
-// only ones with the rules. So they are asked while they are connected, and for rosterPatience after that.
-func (s silentMembers) acceptable(faultyInList, faultyInCluster int, timedOut bool) bool {
-	givenUp := 0
-	if timedOut {
-		givenUp = s.all - s.connected
-	}
-	return s.all-givenUp <= spareMembers(s.asked-givenUp, faultyInList) && s.all <= faultyInCluster
-}
-
-func (i *instance) completeRoster(ctx context.Context) {
-	if !pace.Await(ctx, i.node.CaughtUp()) {
-		return
-	}
-
-	// A newcomer may believe the admitting list, since it has trusted that list for the whole state.
-	if i.users.CompleteRoster(ctx, i.rostersOf((*node.Node).AdmittedBy), i.rostersOf((*node.Node).List)) {
-		i.broker.UsersChanged()
-	}
-}
-
-// awaitRoster reports whether completeRoster has finished in time for a login.
-func (i *instance) awaitRoster(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, i.options.ConnectTimeout)
-	defer cancel()
-	return i.users.AwaitRoster(ctx)
 }
 
 // memberLinks returns a member's connections to the others.

@@ -1,0 +1,136 @@
+package foxmq
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/cluster/access"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// A node without a roster asks the members for the users that were removed from users.toml.
+
+type rosterRequest struct {
+	After string `json:"after"`
+}
+
+// defineRosterQuestion lets nodes ask members for the users that were removed from users.toml.
+func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.RosterPage] {
+	return rpc.Define(i.members, "removed-users", func(_ context.Context, r *rosterRequest) (users.RosterPage, error) {
+		// A newcomer's empty page would count as a vote. It waits only for older members, so not in a circle.
+		if i.users.IsNewcomer() {
+			return users.RosterPage{}, errors.New("this node is still fetching the rules of removed users")
+		}
+		return i.users.RosterPage(r.After), nil
+	}).ForFollowers()
+}
+
+// rostersOf asks those members of a list that are still members.
+func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
+	wait := rosterWait{since: time.Now()}
+
+	return func(ctx context.Context, after string) (pages []users.RosterPage, faulty int, enough bool) {
+		n := i.node.Node()
+		asked, present := list(n), n.List()
+		faulty = event.Members(len(asked.Members)).Faulty()
+
+		// A replacement has the number of the member that it replaces, so only the key tells them apart.
+		hasLeft := func(m membership.Member) bool { return present.Find(m.Key) < 0 }
+		members := membership.Numbers(slices.DeleteFunc(slices.Clone(asked.Members), hasLeft))
+		pages, errs := i.askPages(ctx, members, after)
+
+		answers := countAnswers(members, errs, i.memberLinks())
+		enough = wait.over(answers, faulty, event.Members(len(present.Members)).Faulty(), time.Now()) && ctx.Err() == nil
+		if enough && answers.given <= faulty {
+			i.log.Warn("rules of removed users may be incomplete; the members that have them are down or removed",
+				zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older member"))
+		}
+		return pages, faulty, enough
+	}
+}
+
+// askPages returns each member's page of removed users, or its error.
+func (i *instance) askPages(ctx context.Context, members []int, after string) ([]users.RosterPage, []error) {
+	pages := make([]users.RosterPage, len(members))
+	errs := make([]error, len(members))
+
+	pace.Parallel(members, func(slot, member int) {
+		page, err := i.askRoster.One(ctx, member, &rosterRequest{After: after})
+		if err == nil {
+			pages[slot] = page
+		}
+		errs[slot] = err
+	})
+	return pages, errs
+}
+
+// rosterAnswers counts the members that have sent their page of removed users, and the others.
+type rosterAnswers struct {
+	given   int
+	missing int
+	slow    int // those of the missing ones whose members are connected
+}
+
+func countAnswers(members []int, errs []error, links []access.Link) (answers rosterAnswers) {
+	for slot, err := range errs {
+		if err == nil || errors.Is(err, rpc.ErrOlder) { // older releases keep no roster
+			answers.given++
+			continue
+		}
+
+		answers.missing++
+		if slices.ContainsFunc(links, func(l access.Link) bool { return l.Member == members[slot] }) {
+			answers.slow++
+		}
+	}
+	return answers
+}
+
+// rosterPatience is how long a newcomer waits for more answers of the admitting members. After a
+// start, it may not have reached them yet.
+const rosterPatience = 10 * time.Second
+
+// rosterWait decides when a fetch goes on without the missing answers.
+type rosterWait struct{ since time.Time }
+
+// over reports whether the answers must do. A failure that the cluster tolerates must not keep logins
+// out. But the asked list may tolerate fewer, and its members may be the only ones with the rules. So
+// the patience does not run out while a connected member's vote is needed.
+func (w *rosterWait) over(a rosterAnswers, faultyInList, faultyInCluster int, now time.Time) bool {
+	convincing := a.given > faultyInList
+	complete := convincing && a.missing <= faultyInList
+	needsSlowOnes := !convincing && a.given+a.slow > faultyInList
+	if complete || needsSlowOnes {
+		w.since = now
+	}
+
+	timedOut := now.Sub(w.since) > rosterPatience
+	return (complete || timedOut) && a.missing <= faultyInCluster
+}
+
+func (i *instance) completeRoster(ctx context.Context) {
+	if !pace.Await(ctx, i.node.CaughtUp()) {
+		return
+	}
+
+	// A newcomer may believe the admitting list, since it has trusted that list for the whole state.
+	if i.users.CompleteRoster(ctx, i.rostersOf((*node.Node).AdmittedBy), i.rostersOf((*node.Node).List)) {
+		i.broker.UsersChanged()
+	}
+}
+
+// awaitRoster reports whether completeRoster has finished in time for a login.
+func (i *instance) awaitRoster(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, i.options.ConnectTimeout)
+	defer cancel()
+	return i.users.AwaitRoster(ctx)
+}
