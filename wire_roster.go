@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/cluster/access"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
@@ -36,7 +37,7 @@ func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.Ros
 
 // rostersOf asks those members of a list that are still members.
 func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
-	wait := rosterWait{since: time.Now()}
+	var wait rosterWait
 
 	return func(ctx context.Context, after string) (pages []users.RosterPage, faulty int, enough bool) {
 		n := i.node.Node()
@@ -48,10 +49,11 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		members := membership.Numbers(slices.DeleteFunc(slices.Clone(asked.Members), hasLeft))
 		pages, errs := i.askPages(ctx, members, after)
 
-		answers := countAnswers(members, errs, i.memberLinks())
-		enough = wait.over(answers, faulty, event.Members(len(present.Members)).Faulty(), time.Now()) && ctx.Err() == nil
-		if enough && answers.given <= faulty {
-			i.log.Warn("rules of removed users may be incomplete; the members that have them are down or removed",
+		answers := countAnswers(members, errs, i.memberLinks(), i.livingMembers())
+		tolerated := event.Members(len(present.Members)).Faulty()
+		enough = wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
+		if enough && (answers.given <= faulty || answers.missing > tolerated) {
+			i.log.Warn("rules of removed users may be incomplete; too few members have answered",
 				zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older member"))
 		}
 		return pages, faulty, enough
@@ -68,9 +70,21 @@ func (i *instance) askPages(ctx context.Context, members []int, after string) ([
 		if err == nil {
 			pages[slot] = page
 		}
-		errs[slot] = err
+
+		// Older releases keep no roster. But a member that has not switched to the next list yet refuses in the same way.
+		if !errors.Is(err, rpc.ErrOlder) || i.node.Level() >= level.SavedRosters {
+			errs[slot] = err
+		}
 	})
 	return pages, errs
+}
+
+// livingMembers returns the nodes that a member hears from, also through others. On a follower it returns nil.
+func (i *instance) livingMembers() []int {
+	if i.id.Follower {
+		return nil
+	}
+	return i.node.Living()
 }
 
 // rosterAnswers counts the members that have sent their page of removed users, and the others.
@@ -78,11 +92,12 @@ type rosterAnswers struct {
 	given   int
 	missing int
 	slow    int // those of the missing ones whose members are connected
+	relayed int // those whose members run, but have no link to this node, and so cannot be asked
 }
 
-func countAnswers(members []int, errs []error, links []access.Link) (answers rosterAnswers) {
+func countAnswers(members []int, errs []error, links []access.Link, living []int) (answers rosterAnswers) {
 	for slot, err := range errs {
-		if err == nil || errors.Is(err, rpc.ErrOlder) { // older releases keep no roster
+		if err == nil {
 			answers.given++
 			continue
 		}
@@ -90,13 +105,15 @@ func countAnswers(members []int, errs []error, links []access.Link) (answers ros
 		answers.missing++
 		if slices.ContainsFunc(links, func(l access.Link) bool { return l.Member == members[slot] }) {
 			answers.slow++
+		} else if slices.Contains(living, members[slot]) {
+			answers.relayed++
 		}
 	}
 	return answers
 }
 
-// rosterPatience is how long a newcomer waits for more answers of the admitting members. After a
-// start, it may not have reached them yet.
+// rosterPatience is how long a node waits for answers that it can do without. After a start, it may
+// not have reached all members yet.
 const rosterPatience = 10 * time.Second
 
 // rosterWait decides when a fetch goes on without the missing answers.
@@ -109,12 +126,13 @@ func (w *rosterWait) over(a rosterAnswers, faultyInList, faultyInCluster int, no
 	convincing := a.given > faultyInList
 	complete := convincing && a.missing <= faultyInList
 	needsSlowOnes := !convincing && a.given+a.slow > faultyInList
-	if complete || needsSlowOnes {
+	tolerated := a.missing-a.relayed <= faultyInCluster
+	if w.since.IsZero() || complete || needsSlowOnes || !tolerated {
 		w.since = now
 	}
 
 	timedOut := now.Sub(w.since) > rosterPatience
-	return (complete || timedOut) && a.missing <= faultyInCluster
+	return tolerated && (complete || timedOut)
 }
 
 func (i *instance) completeRoster(ctx context.Context) {

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/access"
-	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
 
 func TestANewcomerWaitsWithoutEndOnlyForAConnectedMemberWhoseVoteIsNeeded(t *testing.T) {
 	silent := errors.New("no answer")
 	links := []access.Link{{Member: 0}, {Member: 1}}
+	living := []int{0, 1, 4}
 
 	for name, c := range map[string]struct {
 		asked                 []int
@@ -21,7 +21,9 @@ func TestANewcomerWaitsWithoutEndOnlyForAConnectedMemberWhoseVoteIsNeeded(t *tes
 	}{
 		"the lone member is slow":       {[]int{0}, []error{silent}, 0, 1, false, false},
 		"the lone member is down":       {[]int{2}, []error{silent}, 0, 1, false, true},
-		"the lone member is older":      {[]int{0}, []error{rpc.ErrOlder}, 0, 1, true, true},
+		"the lone member answers":       {[]int{0}, []error{nil}, 0, 1, true, true},
+		"one of three is down":          {[]int{0, 1, 2}, []error{nil, nil, silent}, 0, 0, false, false},
+		"one of three is relayed":       {[]int{0, 1, 4}, []error{nil, nil, silent}, 0, 0, false, true},
 		"the lone member has left":      {nil, nil, 0, 0, false, true},
 		"one of three is slow":          {[]int{0, 1, 2}, []error{silent, nil, nil}, 0, 1, false, true},
 		"one of four is slow":           {[]int{0, 1, 2, 3}, []error{silent, nil, nil, nil}, 1, 1, true, true},
@@ -33,11 +35,11 @@ func TestANewcomerWaitsWithoutEndOnlyForAConnectedMemberWhoseVoteIsNeeded(t *tes
 		"two stay; one slow and down":   {[]int{1, 2}, []error{silent, silent}, 1, 2, false, true},
 		"one stays, and is slow":        {[]int{0}, []error{silent}, 1, 1, false, true},
 	} {
-		var start time.Time
-		wait := rosterWait{since: start}
-		answers := countAnswers(c.asked, c.errs, links)
+		var wait rosterWait
+		start := time.Now()
+		answers := countAnswers(c.asked, c.errs, links, living)
 
-		atOnce := wait.over(answers, c.faulty, c.inCluster, start.Add(rosterPatience))
+		atOnce := wait.over(answers, c.faulty, c.inCluster, start)
 		later := wait.over(answers, c.faulty, c.inCluster, start.Add(3*rosterPatience))
 		if atOnce != c.atOnce || later != c.afterPatience {
 			t.Errorf("%s: the fetch goes on at once: %v; later: %v", name, atOnce, later)
@@ -47,7 +49,8 @@ func TestANewcomerWaitsWithoutEndOnlyForAConnectedMemberWhoseVoteIsNeeded(t *tes
 
 func TestThePatienceWithASlowMemberBeginsWhenItsLinkIsLost(t *testing.T) {
 	var wait rosterWait
-	lost := wait.since.Add(time.Hour)
+	lost := time.Now()
+	wait.over(rosterAnswers{missing: 1, slow: 1}, 0, 1, lost.Add(-time.Hour))
 	wait.over(rosterAnswers{missing: 1, slow: 1}, 0, 1, lost)
 
 	if wait.over(rosterAnswers{missing: 1}, 0, 1, lost.Add(time.Second)) {

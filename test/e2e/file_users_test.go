@@ -178,3 +178,18 @@ func TestStatusShowsNoSecretOfADeniedTopic(t *testing.T) {
 		t.Errorf("the operator sees:\n%s\n%s", own, node.Said())
 	}
 }
+
+// A node without removed users asks the members at every start.
+func TestAMemberWithoutALinkToAnotherAdmitsTrustedClients(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Config{Nodes: 3, Behind: true, Files: trustDoor})
+	c.Stop(0)
+	c.Network.Set(0, 1, cluster.Link{Cut: true})
+	c.Network.Set(1, 0, cluster.Link{Cut: true})
+	c.Restart(0)
+	c.WaitReady(0)
+
+	awaitSaid(c.Nodes[0], "too few members have answered")
+	door := kit.Connect(t, c.Nodes[0].MQTT, mqtt.Connect{CleanStart: true, Username: "door"})
+	expectPuback(t, door, "door/state", mqtt.Success)
+}
