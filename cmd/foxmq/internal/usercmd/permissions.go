@@ -67,6 +67,7 @@ func newUserPermit() *cobra.Command {
 			return err
 		}
 
+		warnOfOddDenials(cmd, rights)
 		warnOfRemainingRights(cmd, &u, rights)
 		return nil
 	})
@@ -90,11 +91,24 @@ func warnOfRemainingRights(cmd *cobra.Command, u *admin.User, rules []apiclient.
 	fmt.Fprintln(cmd.ErrOrStderr(), "foxmq: hint:", remedy)
 }
 
-// notATopic matches what the dashboard and foxmq user list write around a topic: quotes, conditions,
-// and further rules.
-var notATopic = regexp.MustCompile(`^(eq\s+)?["'].*["']$` +
-	`|\s((qos|QoS)\s+[][012, ]+|retain\s+(true|false)|retained)$` +
+// notATopic matches what people, the dashboard and foxmq user list write around a topic: quotes,
+// conditions, and further rules.
+var notATopic = regexp.MustCompile(`^(eq\s+)?["'\x60\p{Pi}„].*["'\x60\p{Pi}\p{Pf}]$` +
+	`|(?i:\s\(?(qos[\s=:]*[][012, ]+|retain(ed)?([\s=:]+(true|false))?)\)?$)` +
 	`|,($|\s+(allow|deny|publish|subscribe|first|all)\s)`)
+
+// warnOfOddDenials warns of rules that forbid a legal topic which may have been meant as several words.
+func warnOfOddDenials(cmd *cobra.Command, rules []apiclient.Rule) {
+	for _, r := range rules {
+		filter := strings.TrimPrefix(r.Topic, "eq ")
+		if forbids(r) && strings.ContainsAny(filter, " \t,") {
+			output.Warn(cmd.ErrOrStderr(), fmt.Sprintf(
+				"%q counts as one topic filter, with its spaces and commas; give each filter a rule of its own", filter))
+		}
+	}
+}
+
+func forbids(r apiclient.Rule) bool { return r.Permission == "deny" || r.Action == "first" }
 
 // parseRule reads [allow|deny] publish|subscribe|first|all FILTER.
 func parseRule(rule string) (apiclient.Rule, error) {
@@ -115,8 +129,7 @@ func parseRule(rule string) (apiclient.Rule, error) {
 		return r, exit.Usagef("rule %q would deny only %q: remove the space around the topic", rule, r.Topic)
 	}
 
-	forbids := r.Permission == "deny" || r.Action == "first"
-	if forbids && notATopic.MatchString(r.Topic) {
+	if forbids(r) && notATopic.MatchString(r.Topic) {
 		return r, exit.Usagef("rule %q would apply only to the topic %q: give one rule in each argument, "+
 			"without quotes around its topic; for conditions, use the dashboard or the API", rule, r.Topic)
 	}
