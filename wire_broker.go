@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/bridge/builtin"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
@@ -169,19 +167,6 @@ func (i *instance) receiptIssuer() *receipt.Issuer {
 		return nil
 	}
 	return receipt.NewIssuer(i.node, i.history)
-}
-
-// keepRoster reads the rules of the users that were removed from users.toml.
-func (i *instance) keepRoster() error {
-	return i.users.KeepRoster(&i.server.roster, filepath.Join(i.id.DataDir, users.RosterFile))
-}
-
-// rescueRoster reads the roster from a data directory that is about to be set aside. No instance has
-// read it if the damage was found at the start.
-func (s *Server) rescueRoster(dataDir string) {
-	if err := s.roster.Read(filepath.Join(dataDir, users.RosterFile)); err != nil {
-		s.log.Error("rules of removed users cannot be read; logins under their names may gain rights", zap.Error(err))
-	}
 }
 
 // openUsers reads users.toml and permissions.toml.

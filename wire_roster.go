@@ -3,7 +3,9 @@ package foxmq
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -17,6 +19,23 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
+
+// keepRoster reads the rules of the users that were removed from users.toml.
+func (i *instance) keepRoster() error {
+	err := i.users.KeepRoster(&i.server.roster, filepath.Join(i.id.DataDir, users.RosterFile))
+	if err == nil && i.store.Empty() {
+		i.users.MarkWiped()
+	}
+	return err
+}
+
+// rescueRoster reads the roster from a data directory that is about to be set aside. No instance has
+// read it if the damage was found at the start.
+func (s *Server) rescueRoster(dataDir string) {
+	if err := s.roster.Read(filepath.Join(dataDir, users.RosterFile)); err != nil {
+		s.log.Error("rules of removed users cannot be read; logins under their names may gain rights", zap.Error(err))
+	}
+}
 
 // A node without a roster asks the members for the users that were removed from users.toml.
 
@@ -38,26 +57,48 @@ func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.Ros
 // rostersOf asks those members of a list that are still members.
 func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
 	var wait rosterWait
+	warn := sync.OnceFunc(func() {
+		i.log.Warn("rules of removed users may be incomplete; too few members have answered",
+			zap.String("hint", "start the missing members, or stop this node and copy "+users.RosterFile+" from one"))
+	})
 
-	return func(ctx context.Context, after string) (pages []users.RosterPage, faulty int, enough bool) {
+	return func(ctx context.Context, after string) users.RosterPages {
 		n := i.node.Node()
 		asked, present := list(n), n.List()
-		faulty = event.Members(len(asked.Members)).Faulty()
+		faulty := event.Members(len(asked.Members)).Faulty()
 
 		// A replacement has the number of the member that it replaces, so only the key tells them apart.
 		hasLeft := func(m membership.Member) bool { return present.Find(m.Key) < 0 }
 		members := membership.Numbers(slices.DeleteFunc(slices.Clone(asked.Members), hasLeft))
 		pages, errs := i.askPages(ctx, members, after)
-
 		answers := countAnswers(members, errs, i.memberLinks(), i.livingMembers())
-		tolerated := event.Members(len(present.Members)).Faulty()
-		enough = wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
-		if enough && (answers.given <= faulty || answers.missing > tolerated) {
-			i.log.Warn("rules of removed users may be incomplete; too few members have answered",
-				zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older member"))
+
+		// If more members are wiped than may fail, the rules may be on a single one, so it is believed.
+		// Founders start without data too, but such a loss begins a new epoch.
+		wiped := countWiped(pages)
+		if epoch, _ := n.Epoch(); epoch > 0 && wiped > faulty {
+			answers.given -= wiped
+			faulty = 0
 		}
-		return pages, faulty, enough
+
+		tolerated := event.Members(len(present.Members)).Faulty()
+		enough := wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
+		if enough && (answers.given <= faulty || answers.missing > tolerated) {
+			warn()
+		}
+
+		overdue := answers.given <= faulty && answers.given+answers.missing > faulty
+		return users.RosterPages{Pages: pages, Faulty: faulty, Enough: enough, Overdue: overdue}
 	}
+}
+
+func countWiped(pages []users.RosterPage) (wiped int) {
+	for _, page := range pages {
+		if page.Wiped {
+			wiped++
+		}
+	}
+	return wiped
 }
 
 // askPages returns each member's page of removed users, or its error.
@@ -141,7 +182,11 @@ func (i *instance) completeRoster(ctx context.Context) {
 	}
 
 	// A newcomer may believe the admitting list, since it has trusted that list for the whole state.
-	if i.users.CompleteRoster(ctx, i.rostersOf((*node.Node).AdmittedBy), i.rostersOf((*node.Node).List)) {
+	admitting := i.rostersOf((*node.Node).AdmittedBy)
+	if i.users.CompleteRoster(ctx, admitting, i.rostersOf((*node.Node).List)) {
+		i.broker.UsersChanged()
+	}
+	if i.users.FetchOverdueRoster(ctx, admitting) {
 		i.broker.UsersChanged()
 	}
 }

@@ -42,6 +42,8 @@ type Roster struct {
 	users    atomic.Pointer[rosterUsers]
 	complete chan struct{} // made by Read; open while Store.CompleteRoster has work to do
 	newcomer atomic.Bool   // see Store.MarkNewcomer
+	overdue  atomic.Bool   // see Store.FetchOverdueRoster
+	wiped    atomic.Bool   // see Store.MarkWiped
 }
 
 // rosterUsers is immutable.
@@ -96,6 +98,7 @@ func (r *Roster) Read(path string) error {
 	r.complete = make(chan struct{})
 	if err == nil && !files.Exists(path+partialSuffix) {
 		close(r.complete)
+		r.overdue.Store(files.Exists(path + newcomerSuffix))
 	} else {
 		r.newcomer.Store(files.Exists(path + newcomerSuffix))
 	}
@@ -204,7 +207,7 @@ func (s *Store) saveRoster() {
 
 	err := writeRoster(s.rosterFile, s.roster.all(), pace.Closed(s.roster.complete))
 	if err == nil {
-		err = setMark(s.rosterFile+newcomerSuffix, s.IsNewcomer())
+		err = setMark(s.rosterFile+newcomerSuffix, s.IsNewcomer() || s.roster.overdue.Load())
 	}
 	if err != nil {
 		s.log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
@@ -272,11 +275,12 @@ func (c Ceiling) Cap(rights Rights) Rights {
 	return Capped(func() (Rights, *Rules) { return rights, c() })
 }
 
-// Ceilings returns a Ceiling for each name that is or was in users.toml.
+// Ceilings returns a Ceiling for each name that is, was or may have been in users.toml.
 func (s *Store) Ceilings(names ...string) (all []Ceiling) {
+	overdue := s.roster.overdue.Load() // first, since the fetch adds its users before it clears this
 	for _, spelled := range slices.Compact(names) {
 		name := Normal(spelled)
-		if s.Knows(name) || s.roster.all()[name] != nil {
+		if overdue || s.Knows(name) || s.roster.all()[name] != nil {
 			all = append(all, func() *Rules { return s.ceiling(name) })
 		}
 	}

@@ -21,16 +21,24 @@ const rosterPageBytes = 8 << 10
 type RosterPage struct {
 	Users map[string]json.RawMessage `json:"users,omitempty"` // restrictions, by name
 	Last  string                     `json:"last,omitempty"`  // the page's last name if more follow
+	Wiped bool                       `json:"wiped,omitempty"` // see Store.MarkWiped
 }
 
-// AskRosters returns the members' results of Store.RosterPage, and how many of them may be false.
-// It reports false if too few members have answered.
-type AskRosters func(ctx context.Context, after string) (pages []RosterPage, faulty int, enough bool)
+// RosterPages are the members' results of Store.RosterPage.
+type RosterPages struct {
+	Pages   []RosterPage
+	Faulty  int  // how many pages may be false
+	Enough  bool // the fetch may go on with these pages
+	Overdue bool // they are too few to be believed, but the silent members could change that
+}
+
+// AskRosters asks the members for the removed users whose names sort after the given one.
+type AskRosters func(ctx context.Context, after string) RosterPages
 
 // RosterPage returns the first removed users whose names sort after the given one.
 func (s *Store) RosterPage(after string) RosterPage {
+	page := RosterPage{Users: map[string]json.RawMessage{}, Wiped: s.roster.wiped.Load()}
 	all := s.roster.users.Load()
-	page := RosterPage{Users: map[string]json.RawMessage{}}
 	first, found := slices.BinarySearch(all.removed, after)
 	if found {
 		first++
@@ -48,10 +56,15 @@ func (s *Store) RosterPage(after string) RosterPage {
 	return page
 }
 
+// MarkWiped notes that this node has started without any data. Until CompleteRoster is done, its
+// pages then say nothing against a removed user.
+func (s *Store) MarkWiped() { s.roster.wiped.Store(!pace.Closed(s.roster.complete)) }
+
 // MarkNewcomer notes, also on disk, that this node is joining the cluster. The members that admit it
 // may be too few to convince the next list, so CompleteRoster then asks them first. A complete roster
 // is not marked.
 func (s *Store) MarkNewcomer() {
+	s.roster.wiped.Store(false) // it has lost nothing
 	s.roster.newcomer.Store(!pace.Closed(s.roster.complete))
 	s.saveRoster()
 }
@@ -68,46 +81,70 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 	}
 
 	if s.IsNewcomer() {
-		fetched, done := fetchRoster(ctx, admitting)
+		fetched, overdue, done := fetchRoster(ctx, admitting)
 		if !done {
 			return false
 		}
 		s.adopt(fetched) // at once, since other newcomers may need this node's answer
+		s.roster.overdue.Store(overdue)
 		s.roster.newcomer.Store(false)
 		s.saveRoster()
 	}
 
-	fetched, done := fetchRoster(ctx, present)
+	fetched, _, done := fetchRoster(ctx, present)
 	if !done {
 		return false
 	}
 	s.adopt(fetched)
+	s.roster.wiped.Store(false)
 	close(s.roster.complete)
 	s.saveRoster()
 	s.logRemoved()
 	return s.roster.HasRemoved()
 }
 
+// FetchOverdueRoster keeps asking the admitting members if CompleteRoster has gone on without them. It
+// returns when they have answered or left, or when ctx ends, and reports whether it has added a user.
+func (s *Store) FetchOverdueRoster(ctx context.Context, admitting AskRosters) (found bool) {
+	for s.roster.overdue.Load() && pace.Sleep(ctx, time.Second) {
+		fetched, overdue, done := fetchRoster(ctx, admitting)
+		if overdue || !done {
+			continue
+		}
+
+		// What this node has learnt meanwhile is newer.
+		known := s.roster.all()
+		maps.DeleteFunc(fetched, func(name string, _ *restriction) bool { return known[name] != nil })
+		s.adopt(fetched)
+		s.roster.overdue.Store(false)
+		s.saveRoster()
+		s.logRemoved()
+		return len(fetched) > 0
+	}
+	return false
+}
+
 // fetchRoster returns the removed users on which a group of members agrees, unless ctx ends first.
-func fetchRoster(ctx context.Context, ask AskRosters) (fetched map[string]*restriction, done bool) {
+func fetchRoster(ctx context.Context, ask AskRosters) (fetched map[string]*restriction, overdue, done bool) {
 	fetched = map[string]*restriction{}
 	for after := ""; len(fetched) < maxRemoved; {
-		pages, faulty, enough := ask(ctx, after)
-		if !enough {
+		got := ask(ctx, after)
+		if !got.Enough {
 			if !pace.Sleep(ctx, time.Second) {
-				return nil, false
+				return nil, false, false
 			}
 			continue
 		}
 
-		agreed := agreedUsers(pages, faulty)
+		overdue = overdue || got.Overdue
+		agreed := agreedUsers(got.Pages, got.Faulty)
 		maps.Copy(fetched, agreed)
-		after = agreedEnd(pages, faulty, after, agreed)
+		after = agreedEnd(got.Pages, got.Faulty, after, agreed)
 		if after == "" {
 			break
 		}
 	}
-	return fetched, true
+	return fetched, overdue, true
 }
 
 // agreedUsers returns the users that at least one correct member has sent.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 )
 
 func startWithRoster(t *testing.T, dir string) *Store {
@@ -18,6 +19,10 @@ func startWithRoster(t *testing.T, dir string) *Store {
 		t.Fatal(err)
 	}
 	return s
+}
+
+func answering(pages RosterPages) AskRosters {
+	return func(context.Context, string) RosterPages { return pages }
 }
 
 func TestALiarNeitherAddsNorHidesRemovedUsers(t *testing.T) {
@@ -36,9 +41,10 @@ func TestALiarNeitherAddsNorHidesRemovedUsers(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		wiped := startWithRoster(t, dir)
-		wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) ([]RosterPage, int, bool) {
+		wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) RosterPages {
 			lie := RosterPage{Users: map[string]json.RawMessage{"victim": []byte(`{"entry":{}}`)}, Last: end(after)}
-			return []RosterPage{lie, correct.RosterPage(after), correct.RosterPage(after)}, 1, true
+			pages := []RosterPage{lie, correct.RosterPage(after), correct.RosterPage(after)}
+			return RosterPages{Pages: pages, Faulty: 1, Enough: true}
 		})
 
 		restarted := startWithRoster(t, dir)
@@ -57,7 +63,7 @@ func TestARosterStaysPartialUntilTheMembersHaveAnswered(t *testing.T) {
 		s := startWithRoster(t, dir)
 		s.roster.set(map[string]*restriction{"door": {Removed: true}})
 		s.saveRoster()
-		s.CompleteRoster(ended, nil, func(context.Context, string) ([]RosterPage, int, bool) { return nil, 0, answered })
+		s.CompleteRoster(ended, nil, answering(RosterPages{Enough: answered}))
 
 		if complete := startWithRoster(t, dir).AwaitRoster(ended); complete != answered {
 			t.Errorf("answered: %v; complete after a restart: %v", answered, complete)
@@ -75,11 +81,12 @@ func fetchFrom(t *testing.T, rosters ...map[string]*restriction) *Store {
 	}
 
 	wiped := startWithRoster(t, t.TempDir())
-	wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) (pages []RosterPage, _ int, _ bool) {
+	wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) RosterPages {
+		var pages []RosterPage
 		for _, member := range members {
 			pages = append(pages, member.RosterPage(after))
 		}
-		return pages, 1, true
+		return RosterPages{Pages: pages, Faulty: 1, Enough: true}
 	})
 	return wiped
 }
@@ -151,9 +158,9 @@ func TestANewcomerPassesOnWhatItsAdmittersKnowAlsoAfterRestarts(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	old := RosterPage{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{}}`)}}
-	lone := func(context.Context, string) ([]RosterPage, int, bool) { return []RosterPage{old}, 0, true }
-	silent := func(context.Context, string) ([]RosterPage, int, bool) { return nil, 1, false }
-	empty := func(context.Context, string) ([]RosterPage, int, bool) { return nil, 1, true }
+	lone := answering(RosterPages{Pages: []RosterPage{old}, Enough: true})
+	silent := answering(RosterPages{Faulty: 1})
+	empty := answering(RosterPages{Faulty: 1, Enough: true})
 
 	dir := t.TempDir()
 	startWithRoster(t, dir).MarkNewcomer()
@@ -178,6 +185,34 @@ func TestANewcomerPassesOnWhatItsAdmittersKnowAlsoAfterRestarts(t *testing.T) {
 	if s.IsNewcomer() {
 		t.Error("a node with a complete roster would never answer")
 	}
+}
+
+func TestOverdueRulesReachOpenLoginsAlsoAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		s := startWithRoster(t, dir)
+		s.MarkNewcomer()
+		newer := RosterPage{Users: map[string]json.RawMessage{"ann": []byte(`{"max-connections": 2}`)}}
+		s.CompleteRoster(t.Context(), answering(RosterPages{Enough: true, Overdue: true}),
+			answering(RosterPages{Pages: []RosterPage{newer}, Enough: true}))
+
+		s = startWithRoster(t, dir)
+		login := s.Ceilings("door")
+		if !s.AwaitRoster(t.Context()) || s.IsNewcomer() || len(login) != 1 || login[0]() != nil {
+			t.Fatalf("newcomer: %v; ceilings: %d", s.IsNewcomer(), len(login))
+		}
+
+		old := RosterPage{Users: map[string]json.RawMessage{
+			"door": []byte(`{"entry":{}}`), "ann": []byte(`{"max-connections": 1}`),
+		}}
+		found := s.FetchOverdueRoster(t.Context(), answering(RosterPages{Pages: []RosterPage{old}, Enough: true}))
+		if !found || login[0]() == nil || s.RemovedLimits("ann").Connections != 2 {
+			t.Errorf("found: %v; door has %v, ann %+v", found, login[0](), s.RemovedLimits("ann"))
+		}
+		if s = startWithRoster(t, dir); s.roster.overdue.Load() || s.removed("door") == nil {
+			t.Error("the answer is not saved")
+		}
+	})
 }
 
 func TestANegativeLimitInABackupLiftsNone(t *testing.T) {

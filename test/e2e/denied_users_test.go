@@ -171,6 +171,49 @@ func TestNewMembersThatRestartBeforeTheirFetchGetTheRulesOfRemovedUsers(t *testi
 	expectDoorIsLimited(t, c, join)
 }
 
+func TestNewMembersGetTheRulesOfRemovedUsersWhenTheOldMemberReturns(t *testing.T) {
+	t.Parallel()
+	c, book, join := proposeThreeWithoutDoor(t)
+	c.Join(book, join...)
+	expectDoorIsLimited(t, c, join)
+	c.Kill(0)
+	for _, node := range join {
+		stopBeforeTheFetch(t, c, node)
+	}
+	c.Restart(join...)
+
+	var doors []*kit.Raw
+	for _, node := range join {
+		awaitSaid(c.Nodes[node], "too few members have answered")
+	}
+	for _, node := range join {
+		c.WaitReady(node)
+		doors = append(doors, kit.Connect(t, c.Nodes[node].MQTT, mqtt.Connect{CleanStart: true, Username: "door"}))
+	}
+
+	c.Restart(0)
+	for slot, node := range join {
+		kit.Await(t, "the fetch", func() bool { return !files.Exists(newcomerMark(c, node)) })
+		expectPuback(t, doors[slot], "vault/open", mqtt.NotAuthorized)
+	}
+}
+
+func TestOneIntactMemberIsEnoughForTheRulesOfRemovedUsers(t *testing.T) {
+	t.Parallel()
+	c, _ := startWithDoor(t, 4)
+	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
+	awaitSaid(c.Nodes[0], "rules of removed users still limit")
+
+	wiped := []int{1, 2, 3}
+	c.Kill(wiped...)
+	kit.Must(t, os.WriteFile(filepath.Join(c.Dir(), "permissions.toml"), []byte("default = 'allow'"), 0o600))
+	for _, node := range wiped {
+		c.Wipe(node)
+	}
+	c.Restart(wiped...)
+	expectDoorIsLimited(t, c, wiped)
+}
+
 // The replacement has the old member's number. Its own silence would be a second one, beside node 0's.
 func TestAReplacementDoesNotWaitForItsOwnRulesOfRemovedUsers(t *testing.T) {
 	t.Parallel()
