@@ -73,12 +73,9 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		pages, errs := i.askPages(ctx, members, after)
 		answers := countAnswers(members, errs, i.memberLinks(), i.livingMembers())
 
-		// If more members are wiped than may fail, the rules may be on a single one, so it is believed.
-		// Founders start without data too, but such a loss begins a new epoch.
-		wiped := countWiped(pages)
-		if epoch, _ := n.Epoch(); epoch > 0 && wiped > faulty {
-			answers.given -= wiped
-			faulty = 0
+		// Founders start without data too. But if many members lose theirs, a new epoch begins.
+		if epoch, _ := n.Epoch(); epoch > 0 {
+			answers.given, faulty = discountWiped(pages, answers.given, faulty)
 		}
 
 		tolerated := event.Members(len(present.Members)).Faulty()
@@ -92,13 +89,24 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 	}
 }
 
-func countWiped(pages []users.RosterPage) (wiped int) {
+// discountWiped returns how many of the given pages count as answers, and how many may be false.
+// Wiped members cannot confirm a user, so the rules may be on a single member. That one is believed
+// only if more members are wiped than may fail, even without those that may be lying about it.
+func discountWiped(pages []users.RosterPage, given, faulty int) (counted, mayBeFalse int) {
+	wiped := 0
 	for _, page := range pages {
 		if page.Wiped {
 			wiped++
 		}
 	}
-	return wiped
+
+	switch {
+	case wiped <= faulty || wiped == len(pages):
+		return given, faulty
+	case wiped <= 2*faulty:
+		return given - wiped, faulty
+	}
+	return given - wiped, 0
 }
 
 // askPages returns each member's page of removed users, or its error.

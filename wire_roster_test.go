@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/access"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 func TestANewcomerWaitsWithoutEndOnlyForAConnectedMemberWhoseVoteIsNeeded(t *testing.T) {
@@ -55,5 +56,26 @@ func TestThePatienceWithASlowMemberBeginsWhenItsLinkIsLost(t *testing.T) {
 
 	if wait.over(rosterAnswers{missing: 1}, 0, 1, lost.Add(time.Second)) {
 		t.Error("a short loss of the link ends the fetch")
+	}
+}
+
+func TestALiarThatClaimsToBeWipedIsNotBelievedAlone(t *testing.T) {
+	for name, c := range map[string]struct{ members, faulty, wiped, counted, mayBeFalse int }{
+		"one of four":           {4, 1, 1, 4, 1},
+		"this node and a liar":  {4, 1, 2, 2, 1},
+		"three of four":         {4, 1, 3, 1, 0},
+		"all, so nobody knows":  {4, 1, 4, 4, 1},
+		"two beside two liars":  {7, 2, 4, 3, 2},
+		"too many for f+1 more": {7, 2, 5, 2, 0},
+	} {
+		pages := make([]users.RosterPage, c.members)
+		for slot := range c.wiped {
+			pages[slot].Wiped = true
+		}
+
+		counted, mayBeFalse := discountWiped(pages, c.members, c.faulty)
+		if counted != c.counted || mayBeFalse != c.mayBeFalse {
+			t.Errorf("%s: %d pages count, and %d may be false", name, counted, mayBeFalse)
+		}
 	}
 }
