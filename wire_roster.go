@@ -58,8 +58,8 @@ func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.Ros
 func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
 	var wait rosterWait
 	warn := sync.OnceFunc(func() {
-		i.log.Warn("rules of removed users may be incomplete; too few members have answered",
-			zap.String("hint", "start the missing members, or stop this node and copy "+users.RosterFile+" from one"))
+		i.log.Warn("rules of removed users may be incomplete; too few members confirm them",
+			zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older, intact member"))
 	})
 
 	return func(ctx context.Context, after string) users.RosterPages {
@@ -77,10 +77,13 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		if epoch, _ := n.Epoch(); epoch > 0 {
 			answers.given, faulty = discountWiped(pages, answers.given, faulty)
 		}
+		answers.unconfirmed = users.HasUnconfirmed(pages, faulty)
 
 		tolerated := event.Members(len(present.Members)).Faulty()
 		enough := wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
-		if enough && (answers.given <= faulty || answers.missing > tolerated) {
+		tooFew := answers.given <= faulty || answers.missing > tolerated
+		lacksVotes := answers.missing > 0 || countWiped(pages) > 0
+		if enough && (tooFew || answers.unconfirmed && lacksVotes) {
 			warn()
 		}
 
@@ -93,13 +96,7 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 // Wiped members cannot confirm a user, so the rules may be on a single member. That one is believed
 // only if more members are wiped than may fail, even without those that may be lying about it.
 func discountWiped(pages []users.RosterPage, given, faulty int) (counted, mayBeFalse int) {
-	wiped := 0
-	for _, page := range pages {
-		if page.Wiped {
-			wiped++
-		}
-	}
-
+	wiped := countWiped(pages)
 	switch {
 	case wiped <= faulty || wiped == len(pages):
 		return given, faulty
@@ -109,6 +106,15 @@ func discountWiped(pages []users.RosterPage, given, faulty int) (counted, mayBeF
 	return given - wiped, 0
 }
 
+func countWiped(pages []users.RosterPage) (wiped int) {
+	for _, page := range pages {
+		if page.Wiped {
+			wiped++
+		}
+	}
+	return wiped
+}
+
 // askPages returns each member's page of removed users, or its error.
 func (i *instance) askPages(ctx context.Context, members []int, after string) ([]users.RosterPage, []error) {
 	pages := make([]users.RosterPage, len(members))
@@ -116,11 +122,15 @@ func (i *instance) askPages(ctx context.Context, members []int, after string) ([
 
 	pace.Parallel(members, func(slot, member int) {
 		page, err := i.askRoster.One(ctx, member, &rosterRequest{After: after})
+		if page.Wiped {
+			page = users.RosterPage{Wiped: true} // whatever else it says, it cannot know
+		}
 		if err == nil {
 			pages[slot] = page
 		}
 
-		// Older releases keep no roster. But a member that has not switched to the next list yet refuses in the same way.
+		// Older releases keep no roster. But a member that has not switched to the next list
+		// yet refuses in the same way.
 		if !errors.Is(err, rpc.ErrOlder) || i.node.Level() >= level.SavedRosters {
 			errs[slot] = err
 		}
@@ -142,6 +152,8 @@ type rosterAnswers struct {
 	missing int
 	slow    int // those of the missing ones whose members are connected
 	relayed int // those whose members run, but have no link to this node, and so cannot be asked
+
+	unconfirmed bool // a user has too few votes
 }
 
 func countAnswers(members []int, errs []error, links []access.Link, living []int) (answers rosterAnswers) {
@@ -173,7 +185,8 @@ type rosterWait struct{ since time.Time }
 // the patience does not run out while a connected member's vote is needed.
 func (w *rosterWait) over(a rosterAnswers, faultyInList, faultyInCluster int, now time.Time) bool {
 	convincing := a.given > faultyInList
-	complete := convincing && a.missing <= faultyInList
+	mayLackAVote := a.unconfirmed && a.missing > 0
+	complete := convincing && a.missing <= faultyInList && !mayLackAVote
 	needsSlowOnes := !convincing && a.given+a.slow > faultyInList
 	tolerated := a.missing-a.relayed <= faultyInCluster
 	if w.since.IsZero() || complete || needsSlowOnes || !tolerated {

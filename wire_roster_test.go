@@ -1,7 +1,9 @@
 package foxmq
 
 import (
+	"encoding/json"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -76,6 +78,20 @@ func TestALiarThatClaimsToBeWipedIsNotBelievedAlone(t *testing.T) {
 		counted, mayBeFalse := discountWiped(pages, c.members, c.faulty)
 		if counted != c.counted || mayBeFalse != c.mayBeFalse {
 			t.Errorf("%s: %d pages count, and %d may be false", name, counted, mayBeFalse)
+		}
+	}
+}
+
+func TestAUserWithTooFewVotesMakesTheFetchWaitForAMissingMember(t *testing.T) {
+	door := users.RosterPage{Users: map[string]json.RawMessage{"door": nil}}
+	for votes, atOnce := range []bool{true, false, true} {
+		pages := slices.Repeat([]users.RosterPage{door}, votes)
+		answers := rosterAnswers{given: 3, missing: 1, unconfirmed: users.HasUnconfirmed(pages, 1)}
+
+		var wait rosterWait
+		start := time.Now()
+		if wait.over(answers, 1, 1, start) != atOnce || !wait.over(answers, 1, 1, start.Add(2*rosterPatience)) {
+			t.Errorf("with %d votes, the fetch should go on at once: %v; and in any case later", votes, atOnce)
 		}
 	}
 }

@@ -147,17 +147,31 @@ func fetchRoster(ctx context.Context, ask AskRosters) (fetched map[string]*restr
 	return fetched, overdue, true
 }
 
-// agreedUsers returns the users that at least one correct member has sent.
-func agreedUsers(pages []RosterPage, faulty int) map[string]*restriction {
+// claimsIn returns what the pages say of each user.
+func claimsIn(pages []RosterPage) map[string][]json.RawMessage {
 	claims := map[string][]json.RawMessage{}
 	for _, page := range pages {
 		for name, encoded := range page.Users {
 			claims[name] = append(claims[name], encoded)
 		}
 	}
+	return claims
+}
 
+// HasUnconfirmed reports whether the pages have a user that too few of them name.
+func HasUnconfirmed(pages []RosterPage, faulty int) bool {
+	for _, all := range claimsIn(pages) {
+		if len(all) <= faulty {
+			return true
+		}
+	}
+	return false
+}
+
+// agreedUsers returns the users that at least one correct member has sent.
+func agreedUsers(pages []RosterPage, faulty int) map[string]*restriction {
 	agreed := map[string]*restriction{}
-	for name, all := range claims {
+	for name, all := range claimsIn(pages) {
 		if len(all) > faulty {
 			agreed[name] = agreedRestriction(all, faulty)
 		}

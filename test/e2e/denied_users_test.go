@@ -184,7 +184,7 @@ func TestNewMembersGetTheRulesOfRemovedUsersWhenTheOldMemberReturns(t *testing.T
 
 	var doors []*kit.Raw
 	for _, node := range join {
-		awaitSaid(c.Nodes[node], "too few members have answered")
+		awaitSaid(c.Nodes[node], "too few members confirm them")
 	}
 	for _, node := range join {
 		c.WaitReady(node)

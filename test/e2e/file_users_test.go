@@ -189,7 +189,7 @@ func TestAMemberWithoutALinkToAnotherAdmitsTrustedClients(t *testing.T) {
 	c.Restart(0)
 	c.WaitReady(0)
 
-	awaitSaid(c.Nodes[0], "too few members have answered")
+	awaitSaid(c.Nodes[0], "too few members confirm them")
 	door := kit.Connect(t, c.Nodes[0].MQTT, mqtt.Connect{CleanStart: true, Username: "door"})
 	expectPuback(t, door, "door/state", mqtt.Success)
 }

@@ -103,7 +103,7 @@ func warnOfOddDenials(cmd *cobra.Command, rules []apiclient.Rule) {
 		filter := strings.TrimPrefix(r.Topic, "eq ")
 		if forbids(r) && strings.ContainsAny(filter, " \t,") {
 			output.Warn(cmd.ErrOrStderr(), fmt.Sprintf(
-				"%q counts as one topic filter, with its spaces and commas; give each filter a rule of its own", filter))
+				"%q counts as one topic filter, with its spaces and commas; give each filter its own rule", filter))
 		}
 	}
 }
