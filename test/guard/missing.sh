@@ -51,5 +51,5 @@ fi
 unshare --user --map-root-user true 2>/dev/null || echo "left out: the commands of the manual, which need Linux with user namespaces"
 grep '^[0-9]' test/kit/cluster/releases.txt | while read -r release commit; do
   git cat-file -e "$commit^{commit}" 2>/dev/null ||
-    echo "left out: the upgrade from $release, which this clone lacks; \`git fetch --unshallow\` brings it"
+    echo "left out: the tests against $release, which this clone lacks; \`git fetch --unshallow\` brings it"
 done
