@@ -48,7 +48,7 @@ func (h *History) checkSuccessor(all grants, holder, later *Op) (resumed bool) {
 		return false
 	}
 
-	passed := all.mayHavePassed(holder, later.Return)
+	passed := all.mayHavePassed(holder, later.Return, nil)
 	switch {
 	case overlap && passed && holder.Until <= later.Return+sharedKeyOverlap:
 		h.Counts[sharedBeliefs]++
@@ -69,7 +69,7 @@ func (h *History) checkSuccessor(all grants, holder, later *Op) (resumed bool) {
 func (h *History) checkWaits(all grants, holder *Op) {
 	for _, op := range all {
 		withinLease := op.Call > holder.Return && op.Queued != 0 && op.Queued < holder.Reserved
-		if !withinLease || op.ClientID != holder.ClientID || all.mayHavePassed(holder, op.Queued-1) {
+		if !withinLease || op.ClientID != holder.ClientID || all.mayHavePassed(holder, op.Queued, op) {
 			continue
 		}
 
@@ -83,7 +83,8 @@ func (h *History) checkWaits(all grants, holder *Op) {
 
 // mayHavePassed reports whether a holder's lease may have stopped protecting it by this time:
 // either another process has used its key, or it has asked again and then given up the name.
-func (all grants) mayHavePassed(holder *Op, by time.Duration) bool {
+// On a lone member, giving up and being told to wait can happen at the same virtual time.
+func (all grants) mayHavePassed(holder *Op, by time.Duration, except *Op) bool {
 	return slices.ContainsFunc(all, func(op *Op) bool {
 		isLater := op.Token > holder.Token || op.Token == 0 && op.Until >= holder.Call
 		switch {
@@ -92,7 +93,7 @@ func (all grants) mayHavePassed(holder *Op, by time.Duration) bool {
 		case op.Agent != holder.Agent:
 			return op.Call <= by
 		}
-		return op.Call >= holder.Until && op.Loss == "" && op.Until <= by
+		return op != except && op.Call >= holder.Until && op.Loss == "" && op.Until <= by
 	})
 }
 

@@ -46,6 +46,7 @@ func TestCheckHolders(t *testing.T) {
 		{"resume", nil, []*Op{holds(self, 40, 50)}, "", resumes},
 		{"return after the lease", nil, []*Op{holds(self, 90, 95)}, "", ""},
 		{"refused resume", nil, []*Op{waits(self, 40)}, "not resumed", ""},
+		{"resume, release and wait at once", nil, []*Op{holds(self, 40, 51), waits(self, 50)}, "", resumes},
 		{"resume against the operator", deposed, []*Op{holds(self, 40, 50)}, "resumed although deposed", ""},
 		{"twin waits", nil, []*Op{waits(twin, 40)}, "", twinsQueued},
 		{"twin resumes", nil, []*Op{holds(twin, 40, 50)}, "held within", ""},
