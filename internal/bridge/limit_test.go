@@ -29,6 +29,51 @@ func sizeOfFiles(dir string) (bytes int64) {
 	return bytes
 }
 
+// applyInto returns a function that applies commands to a new machine, whose history is the store.
+func applyInto(store *history.Store) (apply func(command.Command)) {
+	m := replica.New(1, limit.Defaults)
+	m.VerifyPromises(func(*event.LevelPromise) bool { return true })
+	store.Resume(m)
+
+	apply = func(cmd command.Command) {
+		var res effect.Result
+		m.Apply(1, 0, cmd.Append(command.Header{Incarnation: 1, Number: m.Index()}.Append(nil)), &res)
+		store.Append(m, &res)
+	}
+	apply(&command.Rise{Level: level.RobotBridges, Promises: []event.LevelPromise{{Level: level.RobotBridges}}})
+	return apply
+}
+
+// Storing the position takes an index itself, so the stored one is always behind by that index.
+func TestAnIdleBridgeWithLittleRoomDoesNotChaseItsOwnPosition(t *testing.T) {
+	b := &Bridges{cfg: Config{Log: zap.NewNop()}}
+	store := history.Open(history.Config{Dir: t.TempDir(), Size: 1 << 30, Held: b.Observe})
+	b.cfg.History = store
+
+	apply := applyInto(store)
+	apply(&command.SetBridges{Specs: []command.BridgeSpec{{
+		Name: "b", Sends: true, Filters: []string{"report"}, Config: `[[bridge]]
+			name = "b"
+			limit = "4MiB"
+			out = [{ filter = "report" }]
+			mqtt.url = "mqtt://localhost"`,
+	}}})
+	apply(&command.Connect{Connection: 1, ClientID: "c"})
+	o := &owner{runner: b.newRunner(b.state("b"))}
+	other := &command.Publish{Connection: 1, Message: command.Message{Topic: "other", Payload: make([]byte, 600<<10)}}
+
+	apply(other)
+	stored := store.Last()
+	if o.farApart(stored, stored+1) {
+		t.Error("the position is stored again for the sake of the open segment")
+	}
+
+	apply(other)
+	if !o.farApart(stored, store.Last()+1) {
+		t.Error("a full segment of other messages stays in the backlog")
+	}
+}
+
 func TestABridgeRefusesBeforeASmallDiskCutsItsBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const disk, floor = 14 << 20, 4 << 20
@@ -42,15 +87,7 @@ func TestABridgeRefusesBeforeASmallDiskCutsItsBacklog(t *testing.T) {
 		})
 		b.cfg.History = store
 
-		m := replica.New(1, limit.Defaults)
-		m.VerifyPromises(func(*event.LevelPromise) bool { return true })
-		store.Resume(m)
-		apply := func(cmd command.Command) {
-			var res effect.Result
-			m.Apply(1, 0, cmd.Append(command.Header{Incarnation: 1, Number: m.Index()}.Append(nil)), &res)
-			store.Append(m, &res)
-		}
-		apply(&command.Rise{Level: level.RobotBridges, Promises: []event.LevelPromise{{Level: level.RobotBridges}}})
+		apply := applyInto(store)
 		apply(&command.SetBridges{Specs: []command.BridgeSpec{{
 			Name: "b", Sends: true, Filters: []string{"pose", "report"}, Config: `[[bridge]]
 				name = "b"

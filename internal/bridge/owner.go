@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/bridges"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -145,8 +146,9 @@ func (o *owner) renew(ctx context.Context) error {
 // that it must be updated although no record was finished. Otherwise messages on other topics would
 // count as backlog, and bring an idle bridge to its limit.
 func (o *owner) farApart(ordered, reached uint64) bool {
-	return reached-ordered > idleStride ||
-		o.cfg.History.Bytes(ordered)-o.cfg.History.Bytes(reached) > o.room()/16
+	// Bytes counts whole segments. The open one alone must not be enough, or each Advance would cause the next.
+	passed := o.cfg.History.Bytes(ordered) - o.cfg.History.Bytes(reached)
+	return reached-ordered > idleStride || passed >= max(o.room()/16, history.MaxSegment)
 }
 
 // connect keeps a connection to the remote system. It returns an error if this node can no longer

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// A segment is sealed (closed for appending) when it reaches maxSegment bytes, or the fraction
-	// 1/segmentsPerLimit of Config.Size or Age.
-	maxSegment       = 1 << 20
+	// MaxSegment is the size at which a segment is sealed (closed for appending). It is sealed earlier
+	// at the fraction 1/segmentsPerLimit of Config.Size or Age.
+	MaxSegment       = 1 << 20
 	segmentsPerLimit = 16
 	// DefaultUnsaved is the default of Config.Unsaved.
 	DefaultUnsaved = 128 << 20
@@ -22,9 +22,9 @@ const (
 
 func (s *Store) segmentSize() int64 {
 	if s.cfg.Size == 0 {
-		return maxSegment
+		return MaxSegment
 	}
-	return min(maxSegment, s.cfg.Size/segmentsPerLimit)
+	return min(MaxSegment, s.cfg.Size/segmentsPerLimit)
 }
 
 // Resume removes the entries that are newer than the state with which the node starts. It is called
@@ -122,7 +122,7 @@ func (s *Store) advance(m *replica.Machine, held uint64) {
 // begin seals the open segment and opens another. The caller holds mu.
 func (s *Store) begin(g *segment) {
 	if s.open != nil {
-		g.data = slices.Grow(g.data, min(len(s.open.data), maxSegment)+4096)
+		g.data = slices.Grow(g.data, min(len(s.open.data), MaxSegment)+4096)
 	}
 	s.seal()
 	s.open, s.segments = g, append(s.segments, g)

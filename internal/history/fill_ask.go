@@ -15,7 +15,7 @@ import (
 // connection loses little.
 const (
 	// leastPart and mostPart bound the bytes that are asked for at a time.
-	leastPart, mostPart = 64 << 10, 4 * maxSegment
+	leastPart, mostPart = 64 << 10, 4 * MaxSegment
 	// partTime is how long an answer should take at most.
 	partTime = 4 * time.Second
 	// slowPenalty is for how many times its duration a slower answer makes its member the

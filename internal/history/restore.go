@@ -23,7 +23,7 @@ import (
 )
 
 // Maximum sizes of the settings and of a segment in an export, in bytes. A segment's last entry can
-// make it larger than maxSegment.
+// make it larger than MaxSegment.
 const maxSettings, maxExported = 1 << 20, 1 << 30
 
 // Restore builds the history for a state that is restored from a backup. It combines the backup's

@@ -125,7 +125,7 @@ func (s *Store) noteRoom(spare, room int64) bool {
 	defer s.mu.Unlock()
 
 	// Trimming always makes a little room. A history near its own size needs no more than that.
-	enough := int64(segmentsPerLimit * maxSegment)
+	enough := int64(segmentsPerLimit * MaxSegment)
 	if s.cfg.Size > 0 {
 		enough = min(enough, s.cfg.Size-s.size())
 	}
