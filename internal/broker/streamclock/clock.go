@@ -88,8 +88,13 @@ func (c *Clock) AppliedOwn(consensus, submitted, now int64) {
 
 	own := anchor{consensus, submitted}
 	limit := own.most(now)
-	if c.lower.least(now) > limit {
+	switch ahead := c.lower.least(now) - limit; {
+	case ahead > Tolerance:
 		c.lower = anchor{consensus, now}
+	case ahead > 0:
+		// Consensus time wavers a little. That is no standstill, so a node that gets the result
+		// late must not lose all the time since.
+		c.lower = anchor{consensus, min(now, submitted+Tolerance)}
 	}
 	if c.likely.at(now) > limit {
 		c.likely = own

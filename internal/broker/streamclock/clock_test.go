@@ -74,6 +74,12 @@ func TestAnOwnCommandSetsTheClockBack(t *testing.T) {
 	expect(t, c, 30, [3]int64{10, 11, 11})
 }
 
+func TestALateOwnCommandDoesNotMakeASmallErrorALargeOne(t *testing.T) {
+	c := exact()
+	c.AppliedOwn(start+10*second-second/20, 10*second, 15*second)
+	expect(t, c, 15, [3]int64{14, 15, 15})
+}
+
 func TestOldResultsAtAStartDoNotTellTheTime(t *testing.T) {
 	var c streamclock.Clock
 	c.Applied(start-500*second, second)
