@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -19,7 +20,7 @@ import (
 
 // TestLevel1Engine: rounds are decided with the same settings as the recordings in package driver.
 func TestLevel1Engine(t *testing.T) {
-	l := loop{node: &Node{}}
+	l := loop{node: &Node{list: &membership.List{}}}
 	l.node.cfg.Memory = memory.NewGauge(memory.Limit{})
 	if got, want := l.config().Engine, (consensus.Config{SnapshotEvery: 32, Alone: true}); got != want {
 		t.Errorf("the engine's settings are %+v, want %+v", got, want)
