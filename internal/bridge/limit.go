@@ -32,6 +32,7 @@ func (r *runner) watchBacklog(ctx context.Context) {
 	limit := r.plan.Limit.Bytes()
 	lost := r.state().Lost
 	warned := false
+	var over excess
 	for r.spec.Sends && pace.Sleep(ctx, tick) {
 		s := r.state()
 		bytes, room := r.bridges.backlog(s), r.room()
@@ -49,7 +50,7 @@ func (r *runner) watchBacklog(ctx context.Context) {
 		lost, warned = s.Lost, bytes > room/2 || warned && bytes > room/4
 
 		// One node's small disk is no reason to skip what the others still have.
-		switch full := bytes > limit; {
+		switch full := bytes > limit && over.lasts(s.Position, r.cfg.History.Within(limit)); {
 		case r.plan.AtLimit == spec.Refuse:
 			r.refuseIfFull(bytes, room)
 		case !r.bridges.administers():
@@ -64,6 +65,25 @@ func (r *runner) watchBacklog(ctx context.Context) {
 			})
 		}
 	}
+}
+
+// excessGrace is how long a bridge has to get past what exceeds its limit. One large message or a
+// burst, on any topic, can fill the backlog of a bridge that keeps up.
+const excessGrace = time.Second
+
+// excess is the part of a backlog that was found to exceed the limit.
+type excess struct {
+	end   uint64 // the first index after it
+	since time.Time
+}
+
+// lasts reports whether a bridge has failed to get past an excess in time. Once it is past, the part
+// from its position up to end is the next excess.
+func (e *excess) lasts(position, end uint64) bool {
+	if position >= e.end {
+		*e = excess{end: end, since: time.Now()}
+	}
+	return time.Since(e.since) >= excessGrace
 }
 
 // refuseIfFull opens or closes the bridge's topics to this node's publishers.

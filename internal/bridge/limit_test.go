@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"context"
 	"os"
 	"sync"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/limit"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 func sizeOfFiles(dir string) (bytes int64) {
@@ -72,6 +74,66 @@ func TestAnIdleBridgeWithLittleRoomDoesNotChaseItsOwnPosition(t *testing.T) {
 	if !o.farApart(stored, store.Last()+1) {
 		t.Error("a full segment of other messages stays in the backlog")
 	}
+}
+
+// steeringNode is a ready node that applies commands at once.
+type steeringNode struct {
+	Node
+	Stream
+	apply func(command.Command)
+}
+
+func (steeringNode) Ready() (bool, string) { return true, "" }
+
+func (n steeringNode) Order(_ context.Context, _ fair.Key, all ...command.Command) ([]effect.Outcome, error) {
+	n.apply(all[0])
+	return []effect.Outcome{effect.Applied}, nil
+}
+
+func TestOnlyABridgeThatStaysBehindSkipsAtItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &Bridges{cfg: Config{Log: zap.NewNop()}}
+		store := history.Open(history.Config{Dir: t.TempDir(), Size: 1 << 30, Held: b.Observe})
+		apply := applyInto(store)
+		b.cfg.History = store
+		b.cfg.Node = steeringNode{}
+		b.cfg.Stream = steeringNode{apply: apply}
+
+		apply(&command.SetBridges{Specs: []command.BridgeSpec{{
+			Name: "b", Sends: true, Filters: []string{"report"}, Config: `[[bridge]]
+				name = "b"
+				limit = "4MiB"
+				out = [{ filter = "report" }]
+				mqtt.url = "mqtt://localhost"`,
+		}}})
+		apply(&command.SteerBridge{Name: "b", Action: command.Claim})
+		apply(&command.Connect{Connection: 1, ClientID: "c"})
+
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		running.Go(func() { b.newRunner(b.state("b")).watchBacklog(t.Context()) })
+
+		large := &command.Publish{Connection: 1, Message: command.Message{Topic: "other", Payload: make([]byte, 5<<20)}}
+		advance := func(to uint64) {
+			apply(&command.SteerBridge{Name: "b", Action: command.Advance, Term: b.state("b").Term, Index: to})
+		}
+
+		// The backlog always exceeds the limit, but each part of it only briefly.
+		for range 8 {
+			apply(large)
+			advance(store.Last())
+			time.Sleep(excessGrace/2 + time.Millisecond)
+			synctest.Wait()
+		}
+		if s := b.state("b"); s.Lost > 0 {
+			t.Fatalf("a bridge that keeps up has skipped %+v", s.Losses)
+		}
+
+		time.Sleep(2 * excessGrace)
+		if s := b.state("b"); s.Lost == 0 || b.backlog(s) > 4<<20 {
+			t.Errorf("a stuck bridge has skipped %d indexes, and keeps %d bytes", s.Lost, b.backlog(s))
+		}
+	})
 }
 
 func TestABridgeRefusesBeforeASmallDiskCutsItsBacklog(t *testing.T) {
