@@ -17,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -73,6 +74,10 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		pages, errs := i.askPages(ctx, members, after)
 		answers := countAnswers(members, errs, i.memberLinks(), i.livingMembers())
 
+		// A liar cannot make others wait by claiming to wait itself.
+		waiting := container.Count(pages, func(p users.RosterPage) bool { return p.Overdue })
+		membersWait := waiting > faulty
+
 		// Founders start without data too. But if many members lose theirs, a new epoch begins.
 		if epoch, _ := n.Epoch(); epoch > 0 {
 			answers.given, faulty = discountWiped(pages, answers.given, faulty)
@@ -82,12 +87,12 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		tolerated := event.Members(len(present.Members)).Faulty()
 		enough := wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
 		tooFew := answers.given <= faulty || answers.missing > tolerated
-		lacksVotes := answers.missing > 0 || countWiped(pages) > 0
-		if enough && (tooFew || answers.unconfirmed && lacksVotes) {
+		lacksVotes := answers.missing > 0 || waiting > 0 || countWiped(pages) > 0
+		if enough && (tooFew || membersWait || answers.unconfirmed && lacksVotes) {
 			warn()
 		}
 
-		overdue := answers.given <= faulty && answers.given+answers.missing > faulty
+		overdue := membersWait || answers.given <= faulty && answers.given+answers.missing > faulty
 		return users.RosterPages{Pages: pages, Faulty: faulty, Enough: enough, Overdue: overdue}
 	}
 }
@@ -106,13 +111,8 @@ func discountWiped(pages []users.RosterPage, given, faulty int) (counted, mayBeF
 	return given - wiped, 0
 }
 
-func countWiped(pages []users.RosterPage) (wiped int) {
-	for _, page := range pages {
-		if page.Wiped {
-			wiped++
-		}
-	}
-	return wiped
+func countWiped(pages []users.RosterPage) int {
+	return container.Count(pages, func(p users.RosterPage) bool { return p.Wiped })
 }
 
 // askPages returns each member's page of removed users, or its error.
@@ -204,10 +204,11 @@ func (i *instance) completeRoster(ctx context.Context) {
 
 	// A newcomer may believe the admitting list, since it has trusted that list for the whole state.
 	admitting := i.rostersOf((*node.Node).AdmittedBy)
-	if i.users.CompleteRoster(ctx, admitting, i.rostersOf((*node.Node).List)) {
+	present := i.rostersOf((*node.Node).List)
+	if i.users.CompleteRoster(ctx, admitting, present) {
 		i.broker.UsersChanged()
 	}
-	if i.users.FetchOverdueRoster(ctx, admitting) {
+	if i.users.FetchOverdueRoster(ctx, admitting, present) {
 		i.broker.UsersChanged()
 	}
 }

@@ -27,23 +27,15 @@ import (
 // RosterFile is the file in the data directory that has the Roster.
 const RosterFile = "user-rules.json"
 
-// These suffixes name empty files beside RosterFile.
-const (
-	partialSuffix  = ".partial"  // the members have not answered yet
-	newcomerSuffix = ".newcomer" // the members that admit this node have not answered yet
-)
-
 // maxRemoved limits the removed users of a Roster.
 const maxRemoved = 1 << 20
 
 // Roster has the present and removed users of users.toml whom rules or limits restrict. It outlasts
 // a Store and its data directory. The zero value is empty.
 type Roster struct {
-	users    atomic.Pointer[rosterUsers]
-	complete chan struct{} // made by Read; open while Store.CompleteRoster has work to do
-	newcomer atomic.Bool   // see Store.MarkNewcomer
-	overdue  atomic.Bool   // see Store.FetchOverdueRoster
-	wiped    atomic.Bool   // see Store.MarkWiped
+	users     atomic.Pointer[rosterUsers]
+	complete  chan struct{} // made by Read; open while Store.CompleteRoster has work to do
+	storedGap atomic.Int32  // a rosterGap
 }
 
 // rosterUsers is immutable.
@@ -95,13 +87,12 @@ func (r *Roster) Read(path string) error {
 			"delete the file; the node then fetches the rules from the other members, or alone forgets them")
 	}
 
+	complete := err == nil && !files.Exists(path+partialSuffix)
 	r.complete = make(chan struct{})
-	if err == nil && !files.Exists(path+partialSuffix) {
+	if complete {
 		close(r.complete)
-		r.overdue.Store(files.Exists(path + newcomerSuffix))
-	} else {
-		r.newcomer.Store(files.Exists(path + newcomerSuffix))
 	}
+	r.setGap(readGap(path, complete))
 	r.set(stored)
 	return nil
 }
@@ -205,9 +196,11 @@ func (s *Store) saveRoster() {
 		return
 	}
 
-	err := writeRoster(s.rosterFile, s.roster.all(), pace.Closed(s.roster.complete))
+	complete := pace.Closed(s.roster.complete)
+	gap := s.roster.gap()
+	err := writeRoster(s.rosterFile, s.roster.all(), complete && gap != gapPresent)
 	if err == nil {
-		err = setMark(s.rosterFile+newcomerSuffix, s.IsNewcomer() || s.roster.overdue.Load())
+		err = writeGap(s.rosterFile, gap)
 	}
 	if err != nil {
 		s.log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
@@ -277,7 +270,7 @@ func (c Ceiling) Cap(rights Rights) Rights {
 
 // Ceilings returns a Ceiling for each name that is, was or may have been in users.toml.
 func (s *Store) Ceilings(names ...string) (all []Ceiling) {
-	overdue := s.roster.overdue.Load() // first, since the fetch adds its users before it clears this
+	overdue := s.roster.gap().overdue() // first, since the fetch adds its users before it clears this
 	for _, spelled := range slices.Compact(names) {
 		name := Normal(spelled)
 		if overdue || s.Knows(name) || s.roster.all()[name] != nil {

@@ -22,6 +22,10 @@ type RosterPage struct {
 	Users map[string]json.RawMessage `json:"users,omitempty"` // restrictions, by name
 	Last  string                     `json:"last,omitempty"`  // the page's last name if more follow
 	Wiped bool                       `json:"wiped,omitempty"` // see Store.MarkWiped
+
+	// The node still waits for the members that admitted it. One that waits for the present members
+	// does not say so, or they could wait for each other.
+	Overdue bool `json:"overdue,omitempty"`
 }
 
 // RosterPages are the members' results of Store.RosterPage.
@@ -29,7 +33,7 @@ type RosterPages struct {
 	Pages   []RosterPage
 	Faulty  int  // how many pages may be false
 	Enough  bool // the fetch may go on with these pages
-	Overdue bool // they are too few to be believed, but the silent members could change that
+	Overdue bool // users may be missing, which later answers could bring
 }
 
 // AskRosters asks the members for the removed users whose names sort after the given one.
@@ -37,7 +41,9 @@ type AskRosters func(ctx context.Context, after string) RosterPages
 
 // RosterPage returns the first removed users whose names sort after the given one.
 func (s *Store) RosterPage(after string) RosterPage {
-	page := RosterPage{Users: map[string]json.RawMessage{}, Wiped: s.roster.wiped.Load()}
+	gap := s.roster.gap() // first, since a fetch adds its users before it ends the gap
+	page := RosterPage{Users: map[string]json.RawMessage{}, Wiped: gap == gapWiped, Overdue: gap == gapAdmitting}
+
 	all := s.roster.users.Load()
 	first, found := slices.BinarySearch(all.removed, after)
 	if found {
@@ -56,22 +62,6 @@ func (s *Store) RosterPage(after string) RosterPage {
 	return page
 }
 
-// MarkWiped notes that this node has started without any data. Until CompleteRoster is done, its
-// pages then say nothing against a removed user.
-func (s *Store) MarkWiped() { s.roster.wiped.Store(!pace.Closed(s.roster.complete)) }
-
-// MarkNewcomer notes, also on disk, that this node is joining the cluster. The members that admit it
-// may be too few to convince the next list, so CompleteRoster then asks them first. A complete roster
-// is not marked.
-func (s *Store) MarkNewcomer() {
-	s.roster.wiped.Store(false) // it has lost nothing
-	s.roster.newcomer.Store(!pace.Closed(s.roster.complete))
-	s.saveRoster()
-}
-
-// IsNewcomer reports whether the roster still lacks the removed users of the members that admit this node.
-func (s *Store) IsNewcomer() bool { return s.roster.newcomer.Load() }
-
 // CompleteRoster fetches the members' removed users if this node has started without a roster. It
 // returns when it has them, or when ctx ends, and reports whether it now has any. Where the admitting
 // and the present members differ, the present ones count.
@@ -86,28 +76,41 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 			return false
 		}
 		s.adopt(fetched) // at once, since other newcomers may need this node's answer
-		s.roster.overdue.Store(overdue)
-		s.roster.newcomer.Store(false)
+		s.roster.setGap(gapIf(overdue, gapAdmitting))
 		s.saveRoster()
 	}
 
-	fetched, _, done := fetchRoster(ctx, present)
+	fetched, overdue, done := fetchRoster(ctx, present)
 	if !done {
 		return false
 	}
 	s.adopt(fetched)
-	s.roster.wiped.Store(false)
+	if s.roster.gap() != gapAdmitting {
+		s.roster.setGap(gapIf(overdue, gapPresent))
+	}
 	close(s.roster.complete)
 	s.saveRoster()
 	s.logRemoved()
 	return s.roster.HasRemoved()
 }
 
-// FetchOverdueRoster keeps asking the admitting members if CompleteRoster has gone on without them. It
-// returns when they have answered or left, or when ctx ends, and reports whether it has added a user.
-func (s *Store) FetchOverdueRoster(ctx context.Context, admitting AskRosters) (found bool) {
-	for s.roster.overdue.Load() && pace.Sleep(ctx, time.Second) {
-		fetched, overdue, done := fetchRoster(ctx, admitting)
+func gapIf(overdue bool, g rosterGap) rosterGap {
+	if overdue {
+		return g
+	}
+	return noGap
+}
+
+// FetchOverdueRoster keeps asking the members without which CompleteRoster has gone on. It returns
+// when they have answered or left, or when ctx ends, and reports whether it has added a user.
+func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRosters) (found bool) {
+	ask := present
+	if s.roster.gap() == gapAdmitting {
+		ask = admitting
+	}
+
+	for s.roster.gap().overdue() && pace.Sleep(ctx, time.Second) {
+		fetched, overdue, done := fetchRoster(ctx, ask)
 		if overdue || !done {
 			continue
 		}
@@ -116,7 +119,7 @@ func (s *Store) FetchOverdueRoster(ctx context.Context, admitting AskRosters) (f
 		known := s.roster.all()
 		maps.DeleteFunc(fetched, func(name string, _ *restriction) bool { return known[name] != nil })
 		s.adopt(fetched)
-		s.roster.overdue.Store(false)
+		s.roster.setGap(noGap)
 		s.saveRoster()
 		s.logRemoved()
 		return len(fetched) > 0

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 func startWithRoster(t *testing.T, dir string) *Store {
@@ -205,14 +207,57 @@ func TestOverdueRulesReachOpenLoginsAlsoAfterARestart(t *testing.T) {
 		old := RosterPage{Users: map[string]json.RawMessage{
 			"door": []byte(`{"entry":{}}`), "ann": []byte(`{"max-connections": 1}`),
 		}}
-		found := s.FetchOverdueRoster(t.Context(), answering(RosterPages{Pages: []RosterPage{old}, Enough: true}))
+		if !s.RosterPage("").Overdue {
+			t.Error("the node does not tell others that it waits")
+		}
+		found := s.FetchOverdueRoster(t.Context(), answering(RosterPages{Pages: []RosterPage{old}, Enough: true}), nil)
 		if !found || login[0]() == nil || s.RemovedLimits("ann").Connections != 2 {
 			t.Errorf("found: %v; door has %v, ann %+v", found, login[0](), s.RemovedLimits("ann"))
 		}
-		if s = startWithRoster(t, dir); s.roster.overdue.Load() || s.removed("door") == nil {
+		if s = startWithRoster(t, dir); s.roster.gap() != noGap || s.removed("door") == nil {
 			t.Error("the answer is not saved")
 		}
 	})
+}
+
+func TestANodeKeepsAskingMembersThatWaitThemselves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ann := RosterPage{Users: map[string]json.RawMessage{"ann": []byte(`{"max-connections": 2}`)}}
+		door := RosterPage{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{}}`)}}
+
+		dir := t.TempDir()
+		s := startWithRoster(t, dir)
+		s.CompleteRoster(t.Context(), nil, answering(RosterPages{Pages: []RosterPage{ann}, Enough: true, Overdue: true}))
+		login := s.Ceilings("door")
+		if !s.AwaitRoster(t.Context()) || s.RosterPage("").Overdue || len(login) != 1 {
+			t.Fatalf("the page: %+v; ceilings: %d", s.RosterPage(""), len(login))
+		}
+		if pace.Closed(startWithRoster(t, dir).roster.complete) {
+			t.Error("a restart would end the fetch")
+		}
+
+		found := s.FetchOverdueRoster(t.Context(), nil, answering(RosterPages{Pages: []RosterPage{door}, Enough: true}))
+		if !found || login[0]() == nil {
+			t.Errorf("found: %v; door has %v", found, login[0]())
+		}
+		if s = startWithRoster(t, dir); !pace.Closed(s.roster.complete) || s.removed("door") == nil {
+			t.Error("the answer is not saved")
+		}
+	})
+}
+
+func TestAWipedNodeSaysSoUntilItsFetchAlsoAfterARestart(t *testing.T) {
+	dir := t.TempDir()
+	startWithRoster(t, dir).MarkWiped()
+	s := startWithRoster(t, dir)
+	if !s.RosterPage("").Wiped {
+		t.Error("after a restart, the empty page counts as a vote")
+	}
+
+	s.CompleteRoster(t.Context(), nil, answering(RosterPages{Enough: true}))
+	if s.RosterPage("").Wiped || startWithRoster(t, dir).RosterPage("").Wiped {
+		t.Error("the mark outlasts the fetch")
+	}
 }
 
 func TestANegativeLimitInABackupLiftsNone(t *testing.T) {

@@ -4,6 +4,9 @@
 // last content stays in force. Treating it as absent would be unsafe, since without
 // permissions.toml everything is allowed.
 //
+// A Roster keeps the rules of users that were removed from users.toml. A node that lacks it fetches
+// it from the members.
+//
 // # Concurrency
 //
 // A Store's methods may be called from any goroutine. The content of a file is immutable and

@@ -176,6 +176,7 @@ func TestNewMembersGetTheRulesOfRemovedUsersWhenTheOldMemberReturns(t *testing.T
 	c, book, join := proposeThreeWithoutDoor(t)
 	c.Join(book, join...)
 	expectDoorIsLimited(t, c, join)
+	token := c.Invite()
 	c.Kill(0)
 	for _, node := range join {
 		stopBeforeTheFetch(t, c, node)
@@ -191,11 +192,19 @@ func TestNewMembersGetTheRulesOfRemovedUsersWhenTheOldMemberReturns(t *testing.T
 		doors = append(doors, kit.Connect(t, c.Nodes[node].MQTT, mqtt.Connect{CleanStart: true, Username: "door"}))
 	}
 
+	// This follower hears only from members that lack the rules.
+	follower := c.AddFollower(token)
+	awaitSaid(c.Nodes[follower], "too few members confirm them")
+	c.WaitReady(follower)
+	followersDoor := kit.Connect(t, c.Nodes[follower].MQTT, mqtt.Connect{CleanStart: true, Username: "door"})
+
 	c.Restart(0)
 	for slot, node := range join {
 		kit.Await(t, "the fetch", func() bool { return !files.Exists(newcomerMark(c, node)) })
 		expectPuback(t, doors[slot], "vault/open", mqtt.NotAuthorized)
 	}
+	awaitSaid(c.Nodes[follower], "rules of removed users still limit")
+	expectPuback(t, followersDoor, "vault/open", mqtt.NotAuthorized)
 }
 
 func TestOneIntactMemberIsEnoughForTheRulesOfRemovedUsers(t *testing.T) {
