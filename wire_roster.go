@@ -74,9 +74,7 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		pages, errs := i.askPages(ctx, members, after)
 		answers := countAnswers(members, errs, i.memberLinks(), i.livingMembers())
 
-		// A liar cannot make others wait by claiming to wait itself.
-		waiting := container.Count(pages, func(p users.RosterPage) bool { return p.Overdue })
-		membersWait := waiting > faulty
+		membersWait := someAreOverdue(pages, faulty)
 
 		// Founders start without data too. But if many members lose theirs, a new epoch begins.
 		if epoch, _ := n.Epoch(); epoch > 0 {
@@ -87,7 +85,7 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		tolerated := event.Members(len(present.Members)).Faulty()
 		enough := wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
 		tooFew := answers.given <= faulty || answers.missing > tolerated
-		lacksVotes := answers.missing > 0 || waiting > 0 || countWiped(pages) > 0
+		lacksVotes := answers.missing > 0 || someAreOverdue(pages, 0) || countWiped(pages) > 0
 		if enough && (tooFew || membersWait || answers.unconfirmed && lacksVotes) {
 			warn()
 		}
@@ -109,6 +107,11 @@ func discountWiped(pages []users.RosterPage, given, faulty int) (counted, mayBeF
 		return given - wiped, faulty
 	}
 	return given - wiped, 0
+}
+
+// someAreOverdue reports whether more members still wait for removed users than may be lying about it.
+func someAreOverdue(pages []users.RosterPage, faulty int) bool {
+	return container.Count(pages, func(p users.RosterPage) bool { return p.Overdue }) > faulty
 }
 
 func countWiped(pages []users.RosterPage) int {
@@ -208,7 +211,7 @@ func (i *instance) completeRoster(ctx context.Context) {
 	if i.users.CompleteRoster(ctx, admitting, present) {
 		i.broker.UsersChanged()
 	}
-	if i.users.FetchOverdueRoster(ctx, admitting, present) {
+	for i.users.FetchOverdueRoster(ctx, admitting, present) {
 		i.broker.UsersChanged()
 	}
 }

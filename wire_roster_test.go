@@ -82,6 +82,15 @@ func TestALiarThatClaimsToBeWipedIsNotBelievedAlone(t *testing.T) {
 	}
 }
 
+func TestALiarThatClaimsToWaitKeepsNobodyAsking(t *testing.T) {
+	if someAreOverdue([]users.RosterPage{{Overdue: true}, {}, {}, {}}, 1) {
+		t.Error("one member of four is believed")
+	}
+	if !someAreOverdue([]users.RosterPage{{Overdue: true}, {Overdue: true}, {}, {}}, 1) {
+		t.Error("two members of four are not believed")
+	}
+}
+
 func TestAUserWithTooFewVotesMakesTheFetchWaitForAMissingMember(t *testing.T) {
 	door := users.RosterPage{Users: map[string]json.RawMessage{"door": nil}}
 	for votes, atOnce := range []bool{true, false, true} {

@@ -92,8 +92,8 @@ func (r *Roster) Read(path string) error {
 	if complete {
 		close(r.complete)
 	}
-	r.setGap(readGap(path, complete))
 	r.set(stored)
+	r.setGap(r.readGap(path, complete))
 	return nil
 }
 
@@ -112,8 +112,9 @@ func CopyRoster(from, to string) error {
 // RestoreRoster adds the users of a backup's roster to that of a data directory. What the directory
 // knows of a user comes first, since it is newer.
 func RestoreRoster(dataDir string, saved []byte) error {
-	if len(saved) == 0 {
-		return nil
+	path := filepath.Join(dataDir, RosterFile)
+	if err := setMark(path+wipedSuffix, false); err != nil || len(saved) == 0 {
+		return err
 	}
 
 	merged := map[string]*restriction{}
@@ -121,7 +122,6 @@ func RestoreRoster(dataDir string, saved []byte) error {
 		return errors.New("the backup's rules of removed users are damaged")
 	}
 
-	path := filepath.Join(dataDir, RosterFile)
 	var own Roster
 	if err := own.Read(path); err != nil {
 		return err
@@ -196,9 +196,9 @@ func (s *Store) saveRoster() {
 		return
 	}
 
-	complete := pace.Closed(s.roster.complete)
+	fetched := pace.Closed(s.roster.complete) // first, since the fetch sets the gap before it ends
 	gap := s.roster.gap()
-	err := writeRoster(s.rosterFile, s.roster.all(), complete && gap != gapPresent)
+	err := writeRoster(s.rosterFile, s.roster.all(), fetched && gap != gapPresent && gap != gapWiped)
 	if err == nil {
 		err = writeGap(s.rosterFile, gap)
 	}
@@ -270,7 +270,7 @@ func (c Ceiling) Cap(rights Rights) Rights {
 
 // Ceilings returns a Ceiling for each name that is, was or may have been in users.toml.
 func (s *Store) Ceilings(names ...string) (all []Ceiling) {
-	overdue := s.roster.gap().overdue() // first, since the fetch adds its users before it clears this
+	overdue := s.roster.gap() != noGap // first, since the fetch adds its users before it clears this
 	for _, spelled := range slices.Compact(names) {
 		name := Normal(spelled)
 		if overdue || s.Knows(name) || s.roster.all()[name] != nil {

@@ -76,7 +76,11 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 			return false
 		}
 		s.adopt(fetched) // at once, since other newcomers may need this node's answer
-		s.roster.setGap(gapIf(overdue, gapAdmitting))
+		if overdue {
+			s.roster.setGap(gapAdmitting)
+		} else {
+			s.roster.setGap(noGap)
+		}
 		s.saveRoster()
 	}
 
@@ -85,8 +89,11 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 		return false
 	}
 	s.adopt(fetched)
-	if s.roster.gap() != gapAdmitting {
-		s.roster.setGap(gapIf(overdue, gapPresent))
+	switch gap := s.roster.gap(); {
+	case overdue && gap == noGap:
+		s.roster.setGap(gapPresent)
+	case !overdue && gap != gapAdmitting:
+		s.roster.setGap(noGap)
 	}
 	close(s.roster.complete)
 	s.saveRoster()
@@ -94,35 +101,47 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 	return s.roster.HasRemoved()
 }
 
-func gapIf(overdue bool, g rosterGap) rosterGap {
-	if overdue {
-		return g
-	}
-	return noGap
-}
-
 // FetchOverdueRoster keeps asking the members without which CompleteRoster has gone on. It returns
-// when they have answered or left, or when ctx ends, and reports whether it has added a user.
+// true when it has added a user, and should then be called again. It returns false when those members
+// have answered or left, or when ctx ends.
 func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRosters) (found bool) {
 	ask := present
 	if s.roster.gap() == gapAdmitting {
 		ask = admitting
 	}
 
-	for s.roster.gap().overdue() && pace.Sleep(ctx, time.Second) {
+	for !found && s.roster.gap() != noGap && pace.Sleep(ctx, time.Second) {
 		fetched, overdue, done := fetchRoster(ctx, ask)
-		if overdue || !done {
-			continue
+		if !done {
+			return false
 		}
 
-		// What this node has learnt meanwhile is newer.
-		known := s.roster.all()
-		maps.DeleteFunc(fetched, func(name string, _ *restriction) bool { return known[name] != nil })
-		s.adopt(fetched)
-		s.roster.setGap(noGap)
-		s.saveRoster()
-		s.logRemoved()
-		return len(fetched) > 0
+		found = s.adoptUnknown(fetched)
+		if !overdue {
+			s.roster.setGap(noGap)
+		}
+		if found || !overdue {
+			s.saveRoster()
+			s.logRemoved()
+		}
+	}
+	return found
+}
+
+// adoptUnknown adopts only the users that the roster lacks, since what this node has learnt meanwhile
+// is newer. It reports whether the roster has kept any of them.
+func (s *Store) adoptUnknown(fetched map[string]*restriction) bool {
+	known := s.roster.all()
+	maps.DeleteFunc(fetched, func(name string, _ *restriction) bool { return known[name] != nil })
+	if len(fetched) == 0 {
+		return false
+	}
+
+	s.adopt(fetched)
+	for name := range fetched {
+		if s.removed(name) != nil {
+			return true
+		}
 	}
 	return false
 }

@@ -227,7 +227,8 @@ func TestANodeKeepsAskingMembersThatWaitThemselves(t *testing.T) {
 
 		dir := t.TempDir()
 		s := startWithRoster(t, dir)
-		s.CompleteRoster(t.Context(), nil, answering(RosterPages{Pages: []RosterPage{ann}, Enough: true, Overdue: true}))
+		first := RosterPages{Pages: []RosterPage{ann}, Enough: true, Overdue: true}
+		s.CompleteRoster(t.Context(), nil, answering(first))
 		login := s.Ceilings("door")
 		if !s.AwaitRoster(t.Context()) || s.RosterPage("").Overdue || len(login) != 1 {
 			t.Fatalf("the page: %+v; ceilings: %d", s.RosterPage(""), len(login))
@@ -236,9 +237,15 @@ func TestANodeKeepsAskingMembersThatWaitThemselves(t *testing.T) {
 			t.Error("a restart would end the fetch")
 		}
 
-		found := s.FetchOverdueRoster(t.Context(), nil, answering(RosterPages{Pages: []RosterPage{door}, Enough: true}))
-		if !found || login[0]() == nil {
+		// An operator has copied the file to the members, which go on waiting.
+		answer := RosterPages{Pages: []RosterPage{door}, Enough: true, Overdue: true}
+		if found := s.FetchOverdueRoster(t.Context(), nil, answering(answer)); !found || login[0]() == nil {
 			t.Errorf("found: %v; door has %v", found, login[0]())
+		}
+
+		answer.Overdue = false
+		if s.FetchOverdueRoster(t.Context(), nil, answering(answer)) {
+			t.Error("door is found again")
 		}
 		if s = startWithRoster(t, dir); !pace.Closed(s.roster.complete) || s.removed("door") == nil {
 			t.Error("the answer is not saved")
@@ -254,9 +261,31 @@ func TestAWipedNodeSaysSoUntilItsFetchAlsoAfterARestart(t *testing.T) {
 		t.Error("after a restart, the empty page counts as a vote")
 	}
 
-	s.CompleteRoster(t.Context(), nil, answering(RosterPages{Enough: true}))
+	s.CompleteRoster(t.Context(), nil, answering(RosterPages{Enough: true, Overdue: true}))
+	if !s.RosterPage("").Wiped || !startWithRoster(t, dir).RosterPage("").Wiped {
+		t.Error("too few answers end the mark")
+	}
+
+	s.FetchOverdueRoster(t.Context(), nil, answering(RosterPages{Enough: true}))
 	if s.RosterPage("").Wiped || startWithRoster(t, dir).RosterPage("").Wiped {
 		t.Error("the mark outlasts the fetch")
+	}
+}
+
+func TestARestoredOrCopiedRosterIsNotWiped(t *testing.T) {
+	const saved = `{"door": {"entry": {}, "removed": true}}`
+	for name, fill := range map[string]func(dir string) error{
+		"restored":         func(dir string) error { return RestoreRoster(dir, []byte(saved)) },
+		"restored, absent": func(dir string) error { return RestoreRoster(dir, nil) },
+		"copied": func(dir string) error {
+			return writeRoster(filepath.Join(dir, RosterFile), map[string]*restriction{"door": {Removed: true}}, false)
+		},
+	} {
+		dir := t.TempDir()
+		startWithRoster(t, dir).MarkWiped()
+		if err := fill(dir); err != nil || startWithRoster(t, dir).RosterPage("").Wiped {
+			t.Errorf("%s: the page does not count, or an error: %v", name, err)
+		}
 	}
 }
 

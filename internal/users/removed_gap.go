@@ -14,36 +14,33 @@ const (
 	wipedSuffix    = ".wiped"    // the node has started without any data
 )
 
-// rosterGap is a special reason why a Roster may lack users.
+// rosterGap is a special reason why a Roster may lack users. If one is left after
+// Store.CompleteRoster, Store.FetchOverdueRoster keeps asking.
 type rosterGap int32
 
 const (
-	noGap rosterGap = iota
-
-	// These end with Store.CompleteRoster.
-	gapWiped
-	gapNewcomer
-
-	// CompleteRoster has gone on without these members, and Store.FetchOverdueRoster keeps asking them.
-	gapAdmitting
-	gapPresent
+	noGap        rosterGap = iota
+	gapNewcomer            // see Store.MarkNewcomer
+	gapAdmitting           // the node has gone on without the members that admitted it
+	gapPresent             // the node has gone on without the present members
+	gapWiped               // see Store.MarkWiped; it also stands for gapPresent
 )
-
-func (g rosterGap) overdue() bool { return g == gapAdmitting || g == gapPresent }
 
 func (r *Roster) gap() rosterGap     { return rosterGap(r.storedGap.Load()) }
 func (r *Roster) setGap(g rosterGap) { r.storedGap.Store(int32(g)) }
 
-// readGap returns the gap of the RosterFile at path. It is never gapPresent, which leaves the file
-// incomplete instead.
-func readGap(path string, complete bool) rosterGap {
+// readGap returns the gap of a roster that was read from path. It is never gapPresent, which leaves
+// the file incomplete instead.
+func (r *Roster) readGap(path string, complete bool) rosterGap {
 	newcomer := files.Exists(path + newcomerSuffix)
 	switch {
 	case newcomer && complete:
 		return gapAdmitting
 	case newcomer:
 		return gapNewcomer
-	case !complete && files.Exists(path+wipedSuffix):
+	case complete || r.HasRemoved(): // an operator may have copied the file here
+		return noGap
+	case files.Exists(path + wipedSuffix):
 		return gapWiped
 	}
 	return noGap
@@ -56,7 +53,7 @@ func writeGap(path string, g rosterGap) error {
 	)
 }
 
-// MarkWiped notes that this node has started without any data. Until CompleteRoster is done, its
+// MarkWiped notes that this node has started without any data. Until its fetch has ended, its
 // pages then say nothing against a removed user. A complete roster is not marked, nor a newcomer's.
 func (s *Store) MarkWiped() {
 	if s.roster.gap() == noGap {
