@@ -74,7 +74,8 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		pages, errs := i.askPages(ctx, members, after)
 		answers := countAnswers(members, errs, i.memberLinks(), i.livingMembers())
 
-		membersWait := someAreOverdue(pages, faulty)
+		tolerated := event.Members(len(present.Members)).Faulty()
+		membersWait := tooManyWait(pages, answers.given, max(faulty, tolerated))
 
 		// Founders start without data too. But if many members lose theirs, a new epoch begins.
 		if epoch, _ := n.Epoch(); epoch > 0 {
@@ -82,10 +83,9 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		}
 		answers.unconfirmed = users.HasUnconfirmed(pages, faulty)
 
-		tolerated := event.Members(len(present.Members)).Faulty()
 		enough := wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
 		tooFew := answers.given <= faulty || answers.missing > tolerated
-		lacksVotes := answers.missing > 0 || someAreOverdue(pages, 0) || countWiped(pages) > 0
+		lacksVotes := answers.missing > 0 || countWiped(pages) > 0
 		if enough && (tooFew || membersWait || answers.unconfirmed && lacksVotes) {
 			warn()
 		}
@@ -109,9 +109,11 @@ func discountWiped(pages []users.RosterPage, given, faulty int) (counted, mayBeF
 	return given - wiped, 0
 }
 
-// someAreOverdue reports whether more members still wait for removed users than may be lying about it.
-func someAreOverdue(pages []users.RosterPage, faulty int) bool {
-	return container.Count(pages, func(p users.RosterPage) bool { return p.Overdue }) > faulty
+// tooManyWait reports whether more members still wait for removed users than may be lying about it,
+// and the others are too few to confirm each user without a liar.
+func tooManyWait(pages []users.RosterPage, given, faulty int) bool {
+	waiting := container.Count(pages, func(p users.RosterPage) bool { return p.Overdue })
+	return waiting > faulty && given-waiting <= 2*faulty
 }
 
 func countWiped(pages []users.RosterPage) int {

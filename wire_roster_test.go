@@ -83,11 +83,15 @@ func TestALiarThatClaimsToBeWipedIsNotBelievedAlone(t *testing.T) {
 }
 
 func TestALiarThatClaimsToWaitKeepsNobodyAsking(t *testing.T) {
-	if someAreOverdue([]users.RosterPage{{Overdue: true}, {}, {}, {}}, 1) {
+	waits := users.RosterPage{Overdue: true}
+	if tooManyWait([]users.RosterPage{waits, {}, {}, {}}, 3, 1) {
 		t.Error("one member of four is believed")
 	}
-	if !someAreOverdue([]users.RosterPage{{Overdue: true}, {Overdue: true}, {}, {}}, 1) {
+	if !tooManyWait([]users.RosterPage{waits, waits, {}, {}}, 4, 1) {
 		t.Error("two members of four are not believed")
+	}
+	if tooManyWait([]users.RosterPage{waits, waits, {}, {}, {}}, 5, 1) {
+		t.Error("three intact members are not enough")
 	}
 }
 

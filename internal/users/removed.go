@@ -198,7 +198,7 @@ func (s *Store) saveRoster() {
 
 	fetched := pace.Closed(s.roster.complete) // first, since the fetch sets the gap before it ends
 	gap := s.roster.gap()
-	err := writeRoster(s.rosterFile, s.roster.all(), fetched && gap != gapPresent && gap != gapWiped)
+	err := writeRoster(s.rosterFile, s.roster.all(), fetched && gap != gapPresent)
 	if err == nil {
 		err = writeGap(s.rosterFile, gap)
 	}

@@ -89,10 +89,13 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 		return false
 	}
 	s.adopt(fetched)
-	switch gap := s.roster.gap(); {
-	case overdue && gap == noGap:
+
+	// gapWiped must end even if answers are overdue. Such marks could add up until one member is believed alone.
+	switch {
+	case s.roster.gap() == gapAdmitting:
+	case overdue:
 		s.roster.setGap(gapPresent)
-	case !overdue && gap != gapAdmitting:
+	default:
 		s.roster.setGap(noGap)
 	}
 	close(s.roster.complete)
@@ -106,7 +109,8 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 // have answered or left, or when ctx ends.
 func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRosters) (found bool) {
 	ask := present
-	if s.roster.gap() == gapAdmitting {
+	asksAdmitting := s.roster.gap() == gapAdmitting
+	if asksAdmitting {
 		ask = admitting
 	}
 
@@ -114,6 +118,11 @@ func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRo
 		fetched, overdue, done := fetchRoster(ctx, ask)
 		if !done {
 			return false
+		}
+
+		// The admitting list may tolerate fewer liars than the cluster, so it is believed only once.
+		if overdue && asksAdmitting {
+			continue
 		}
 
 		found = s.adoptUnknown(fetched)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -210,6 +211,14 @@ func TestOverdueRulesReachOpenLoginsAlsoAfterARestart(t *testing.T) {
 		if !s.RosterPage("").Overdue {
 			t.Error("the node does not tell others that it waits")
 		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		unfinished := answering(RosterPages{Pages: []RosterPage{old}, Enough: true, Overdue: true})
+		if s.FetchOverdueRoster(ctx, unfinished, nil) || login[0]() != nil {
+			t.Error("a liar in the admitting list could add users again and again")
+		}
+
 		found := s.FetchOverdueRoster(t.Context(), answering(RosterPages{Pages: []RosterPage{old}, Enough: true}), nil)
 		if !found || login[0]() == nil || s.RemovedLimits("ann").Connections != 2 {
 			t.Errorf("found: %v; door has %v, ann %+v", found, login[0](), s.RemovedLimits("ann"))
@@ -262,11 +271,6 @@ func TestAWipedNodeSaysSoUntilItsFetchAlsoAfterARestart(t *testing.T) {
 	}
 
 	s.CompleteRoster(t.Context(), nil, answering(RosterPages{Enough: true, Overdue: true}))
-	if !s.RosterPage("").Wiped || !startWithRoster(t, dir).RosterPage("").Wiped {
-		t.Error("too few answers end the mark")
-	}
-
-	s.FetchOverdueRoster(t.Context(), nil, answering(RosterPages{Enough: true}))
 	if s.RosterPage("").Wiped || startWithRoster(t, dir).RosterPage("").Wiped {
 		t.Error("the mark outlasts the fetch")
 	}

@@ -14,16 +14,16 @@ const (
 	wipedSuffix    = ".wiped"    // the node has started without any data
 )
 
-// rosterGap is a special reason why a Roster may lack users. If one is left after
-// Store.CompleteRoster, Store.FetchOverdueRoster keeps asking.
+// rosterGap is a special reason why a Roster may lack users. The last two outlast
+// Store.CompleteRoster, and Store.FetchOverdueRoster then keeps asking.
 type rosterGap int32
 
 const (
 	noGap        rosterGap = iota
+	gapWiped               // see Store.MarkWiped
 	gapNewcomer            // see Store.MarkNewcomer
 	gapAdmitting           // the node has gone on without the members that admitted it
 	gapPresent             // the node has gone on without the present members
-	gapWiped               // see Store.MarkWiped; it also stands for gapPresent
 )
 
 func (r *Roster) gap() rosterGap     { return rosterGap(r.storedGap.Load()) }
@@ -53,7 +53,7 @@ func writeGap(path string, g rosterGap) error {
 	)
 }
 
-// MarkWiped notes that this node has started without any data. Until its fetch has ended, its
+// MarkWiped notes that this node has started without any data. Until CompleteRoster is done, its
 // pages then say nothing against a removed user. A complete roster is not marked, nor a newcomer's.
 func (s *Store) MarkWiped() {
 	if s.roster.gap() == noGap {
