@@ -55,13 +55,15 @@ func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.Ros
 	}).ForFollowers()
 }
 
-// rostersOf asks those members of a list that are still members.
-func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
+func (i *instance) warnOfIncompleteRoster() {
+	i.log.Warn("rules of removed users may be incomplete; too few members confirm them", zap.String("hint",
+		"stop this node, copy "+users.RosterFile+" from an older, intact member, and delete "+users.RosterFile+".*"))
+}
+
+// rostersOf asks those members of a list that are still members. It calls warn if users may be missing.
+func (i *instance) rostersOf(list func(*node.Node) *membership.List, warn func()) users.AskRosters {
 	var wait rosterWait
-	warn := sync.OnceFunc(func() {
-		i.log.Warn("rules of removed users may be incomplete; too few members confirm them",
-			zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older, intact member"))
-	})
+	warn = sync.OnceFunc(warn)
 
 	return func(ctx context.Context, after string) users.RosterPages {
 		n := i.node.Node()
@@ -74,8 +76,8 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		pages, errs := i.askPages(ctx, members, after)
 		answers := countAnswers(members, errs, i.memberLinks(), i.livingMembers())
 
-		tolerated := event.Members(len(present.Members)).Faulty()
-		membersWait := tooManyWait(pages, answers.given, max(faulty, tolerated))
+		// The present members are asked last, so only their waiting needs to prolong the fetch.
+		membersWait := asked == present && tooManyWait(pages, answers.given, faulty)
 
 		// Founders start without data too. But if many members lose theirs, a new epoch begins.
 		if epoch, _ := n.Epoch(); epoch > 0 {
@@ -83,6 +85,7 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		}
 		answers.unconfirmed = users.HasUnconfirmed(pages, faulty)
 
+		tolerated := event.Members(len(present.Members)).Faulty()
 		enough := wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
 		tooFew := answers.given <= faulty || answers.missing > tolerated
 		lacksVotes := answers.missing > 0 || countWiped(pages) > 0
@@ -207,9 +210,14 @@ func (i *instance) completeRoster(ctx context.Context) {
 		return
 	}
 
+	// This roster is intact, so silent members are no reason for a warning.
+	if i.users.RefreshRoster(ctx, i.rostersOf((*node.Node).List, func() {})) {
+		i.broker.UsersChanged()
+	}
+
 	// A newcomer may believe the admitting list, since it has trusted that list for the whole state.
-	admitting := i.rostersOf((*node.Node).AdmittedBy)
-	present := i.rostersOf((*node.Node).List)
+	admitting := i.rostersOf((*node.Node).AdmittedBy, i.warnOfIncompleteRoster)
+	present := i.rostersOf((*node.Node).List, i.warnOfIncompleteRoster)
 	if i.users.CompleteRoster(ctx, admitting, present) {
 		i.broker.UsersChanged()
 	}

@@ -50,6 +50,8 @@ type restriction struct {
 	Entry   *Rules `json:"entry,omitzero"` // nil: permissions.toml had no entry of its own
 	Removed bool   `json:"removed,omitzero"`
 	Forgets int    `json:"forgets,omitzero"` // how many [[forget]] tables named it before its removal
+
+	disputed bool // the members' claims differed, so a liar may have shaped it
 }
 
 func (r *Roster) all() map[string]*restriction {

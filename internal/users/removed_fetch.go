@@ -104,6 +104,31 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 	return s.roster.HasRemoved()
 }
 
+// RefreshRoster asks the members once if this node has started with a complete roster. Its files
+// never had the users that were added and removed while it was stopped. Logins do not wait for these,
+// since the node must also serve without the members. It reports whether it has added a user.
+func (s *Store) RefreshRoster(ctx context.Context, present AskRosters) (found bool) {
+	if s.roster.gap() != gapStopped {
+		return false
+	}
+
+	fetched, _, done := fetchRoster(ctx, present)
+	if !done {
+		return false
+	}
+
+	maps.DeleteFunc(fetched, isDisputed)
+	found = s.adoptUnknown(fetched)
+	s.roster.setGap(noGap)
+	if found {
+		s.saveRoster()
+		s.logRemoved()
+	}
+	return found
+}
+
+func isDisputed(_ string, r *restriction) bool { return r.disputed }
+
 // FetchOverdueRoster keeps asking the members without which CompleteRoster has gone on. It returns
 // true when it has added a user, and should then be called again. It returns false when those members
 // have answered or left, or when ctx ends.
@@ -123,6 +148,9 @@ func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRo
 		// The admitting list may tolerate fewer liars than the cluster, so it is believed only once.
 		if overdue && asksAdmitting {
 			continue
+		}
+		if overdue {
+			maps.DeleteFunc(fetched, isDisputed)
 		}
 
 		found = s.adoptUnknown(fetched)
@@ -214,7 +242,7 @@ func agreedUsers(pages []RosterPage, faulty int) map[string]*restriction {
 // differ too much to tell, as when a member has missed a change of the files, it allows nothing.
 func agreedRestriction(claims []json.RawMessage, faulty int) *restriction {
 	votes := map[string]int{}
-	disputed := &restriction{Entry: &Rules{}}
+	disputed := &restriction{Entry: &Rules{}, disputed: true}
 
 	for _, encoded := range claims {
 		r := &restriction{}
@@ -263,14 +291,18 @@ func agreedEnd(pages []RosterPage, faulty int, after string, agreed map[string]*
 	return end
 }
 
-// adopt adds to the roster. The node's files come first, and then what the members say, since the
+// adopt adds to the roster. The node's files come first, and then what the members agree on, since the
 // node's own entry may be from a backup.
 func (s *Store) adopt(fetched map[string]*restriction) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 
 	known := maps.Clone(s.roster.all())
-	maps.Copy(known, fetched)
+	for name, r := range fetched {
+		if !r.disputed || known[name] == nil {
+			known[name] = r
+		}
+	}
 	s.roster.set(nextRoster(known, s.accounts.Load(), s.permissions.Load()))
 }
 

@@ -223,7 +223,7 @@ func TestOverdueRulesReachOpenLoginsAlsoAfterARestart(t *testing.T) {
 		if !found || login[0]() == nil || s.RemovedLimits("ann").Connections != 2 {
 			t.Errorf("found: %v; door has %v, ann %+v", found, login[0](), s.RemovedLimits("ann"))
 		}
-		if s = startWithRoster(t, dir); s.roster.gap() != noGap || s.removed("door") == nil {
+		if s = startWithRoster(t, dir); s.RosterPage("").Overdue || s.removed("door") == nil {
 			t.Error("the answer is not saved")
 		}
 	})
@@ -260,6 +260,36 @@ func TestANodeKeepsAskingMembersThatWaitThemselves(t *testing.T) {
 			t.Error("the answer is not saved")
 		}
 	})
+}
+
+// One member has an older claim, and a liar makes up another.
+func TestALiarShapesNoCeilingOfANodeThatHasARoster(t *testing.T) {
+	claims := func(door string) RosterPage {
+		return RosterPage{Users: map[string]json.RawMessage{"door": []byte(door), "ann": []byte(`{"entry":{}}`)}}
+	}
+	members := answering(RosterPages{Faulty: 1, Enough: true, Pages: []RosterPage{
+		claims(`{"max-connections": 99}`), claims(`{"max-connections": 1}`),
+	}})
+
+	dir := t.TempDir()
+	if err := writeRoster(filepath.Join(dir, RosterFile), map[string]*restriction{"bob": {}}, true); err != nil {
+		t.Fatal(err)
+	}
+	s := startWithRoster(t, dir)
+	login := s.Ceilings("ann")
+	if !s.RefreshRoster(t.Context(), members) || login[0]() == nil || s.removed("door") != nil {
+		t.Errorf("ann has %v, door %+v", login[0](), s.removed("door"))
+	}
+
+	dir = t.TempDir()
+	if err := RestoreRoster(dir, []byte(`{"door": {"max-connections": 2}}`)); err != nil {
+		t.Fatal(err)
+	}
+	s = startWithRoster(t, dir)
+	s.CompleteRoster(t.Context(), nil, members)
+	if got := s.RemovedLimits("door").Connections; got != 2 {
+		t.Errorf("door may have %d connections, want 2", got)
+	}
 }
 
 func TestAWipedNodeSaysSoUntilItsFetchAlsoAfterARestart(t *testing.T) {

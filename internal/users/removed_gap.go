@@ -14,8 +14,8 @@ const (
 	wipedSuffix    = ".wiped"    // the node has started without any data
 )
 
-// rosterGap is a special reason why a Roster may lack users. The last two outlast
-// Store.CompleteRoster, and Store.FetchOverdueRoster then keeps asking.
+// rosterGap is a special reason why a Roster may lack users. With gapAdmitting and gapPresent,
+// Store.FetchOverdueRoster keeps asking.
 type rosterGap int32
 
 const (
@@ -24,6 +24,7 @@ const (
 	gapNewcomer            // see Store.MarkNewcomer
 	gapAdmitting           // the node has gone on without the members that admitted it
 	gapPresent             // the node has gone on without the present members
+	gapStopped             // see Store.RefreshRoster
 )
 
 func (r *Roster) gap() rosterGap     { return rosterGap(r.storedGap.Load()) }
@@ -38,7 +39,9 @@ func (r *Roster) readGap(path string, complete bool) rosterGap {
 		return gapAdmitting
 	case newcomer:
 		return gapNewcomer
-	case complete || r.HasRemoved(): // an operator may have copied the file here
+	case complete:
+		return gapStopped
+	case r.HasRemoved(): // an operator may have copied the file here
 		return noGap
 	case files.Exists(path + wipedSuffix):
 		return gapWiped

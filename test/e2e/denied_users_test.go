@@ -223,6 +223,26 @@ func TestOneIntactMemberIsEnoughForTheRulesOfRemovedUsers(t *testing.T) {
 	expectDoorIsLimited(t, c, wiped)
 }
 
+func TestANodeThatWasStoppedMeanwhileFetchesTheRulesOfRemovedUsers(t *testing.T) {
+	t.Parallel()
+	c, _ := startWithDoor(t, 4)
+	c.Stop(3)
+	stopped := filepath.Join(c.DataDir(3), users.RosterFile)
+	kit.Must(t, os.WriteFile(stopped, []byte("{}"), 0o600)) // as if door had been added after the stop
+
+	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
+	for _, n := range c.Nodes[:3] {
+		awaitSaid(n, "rules of removed users still limit")
+	}
+
+	c.Restart(3)
+	awaitSaid(c.Nodes[3], "rules of removed users still limit")
+	kit.Must(t, os.WriteFile(filepath.Join(c.Dir(), "permissions.toml"), []byte("default = 'allow'"), 0o600))
+	c.Stop(3)
+	c.Restart(3)
+	expectDoorIsLimited(t, c, []int{3})
+}
+
 // The replacement has the old member's number. Its own silence would be a second one, beside node 0's.
 func TestAReplacementDoesNotWaitForItsOwnRulesOfRemovedUsers(t *testing.T) {
 	t.Parallel()
