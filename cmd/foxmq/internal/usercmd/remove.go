@@ -111,8 +111,8 @@ func newUserForget() *cobra.Command {
 name by certificate, trusted network or user source then has all rights that permissions.toml or the
 source gives it. So revoke its certificate first.
 
-For a user of users.toml, the command adds a table [[forget]] to that file. You may delete the table
-when every node has read it. With --cluster, forget a user that the cluster stored;
+For a user of users.toml, the command adds a table [[forget]] to that file. Keep the table while any
+node or backup may have the user's rules. With --cluster, forget a user that the cluster stored;
 "foxmq user list --cluster --removed" lists these.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := users.Forget(path, args[0]); err != nil {
