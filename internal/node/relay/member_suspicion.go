@@ -84,7 +84,7 @@ func (s *suspicion) check() (again bool) {
 			continue
 		}
 
-		w := s.observe(&f, progress[f.Number])
+		w := s.observe(&f, progress[f.Number], report.Index)
 		fails := s.fails(&w)
 		if fails != w.suspected {
 			s.vote(f.Number, &w)
@@ -99,8 +99,9 @@ func (s *suspicion) check() (again bool) {
 	return again
 }
 
-// observe returns a follower's watch, brought up to date.
-func (s *suspicion) observe(f *replica.Follower, p Progress) watch {
+// observe returns a follower's watch, brought up to date. Its report counts only up to the member's own
+// index, so that a wrong report counts only until the next one.
+func (s *suspicion) observe(f *replica.Follower, p Progress, own uint64) watch {
 	w, known := s.watches[f.Number]
 	if !known || w.incarnation != f.Incarnation {
 		w = watch{incarnation: f.Incarnation, index: f.Incarnation, seen: s.now - checkEvery}
@@ -108,7 +109,7 @@ func (s *suspicion) observe(f *replica.Follower, p Progress) watch {
 
 	// A restarted process does not have the clients of the last one, so it does not count.
 	if p.Incarnation == f.Incarnation {
-		w.index = max(w.index, p.Index)
+		w.index = max(w.index, min(p.Index, own))
 		w.seen = s.now
 	}
 

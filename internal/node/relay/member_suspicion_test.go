@@ -2,9 +2,11 @@ package relay
 
 import (
 	"errors"
+	"math"
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
 )
 
@@ -45,6 +47,19 @@ func TestHangingFollowerDiesInAnIdleCluster(t *testing.T) {
 		w.await("the end", time.Second, func() bool { return errors.Is(get(w, &f.err), ErrDead) })
 		w.await("a new start", time.Second, w.launch(f.cfg.Key, func(*testFollower) {}).Started)
 	})
+}
+
+func TestOneWrongReportExcusesNoLaterLag(t *testing.T) {
+	s := newSuspicion(&MemberConfig{NodeTimeout: nodeTimeout}, nil)
+	f := &replica.Follower{Number: 256, Incarnation: 1}
+	s.watches = map[int]watch{f.Number: s.observe(f, Progress{Incarnation: 1, Index: math.MaxUint64}, 5)}
+
+	for range nodeTimeout/checkEvery + 1 {
+		s.record(6)
+	}
+	if w := s.observe(f, Progress{Incarnation: 1, Index: 5}, 6); !s.fails(&w) {
+		t.Errorf("a follower that hangs at index 5 is not suspected: %+v", w)
+	}
 }
 
 func TestMemberSuspectsOnceAndWithdraws(t *testing.T) {
