@@ -119,6 +119,10 @@ func newLife(t *testing.T, dir string, p plan) *life {
 		ConnectTimeout:      3 * time.Second,
 		QuorumTimeout:       pick(l.rng, 0, 0, 5*time.Second),
 	}
+
+	// A bridge sends only while ordering takes less than half the node timeout. With a member out, it
+	// takes about nine delays.
+	l.options.NodeTimeout = max(l.options.NodeTimeout, 25*l.network.delay)
 	return l
 }
 
