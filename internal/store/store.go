@@ -101,9 +101,10 @@ type Store struct {
 
 	// Peers' records, kept in memory to be synced with this node's next own ones; used by
 	// the appender.
-	held []Record
+	held      []Record
+	heldBytes int
 
-	heldBytes    int
+	writeFailed  bool         // the last write to the log has failed; used by the appender
 	marked       bool         // markUnsynced has succeeded; used by the appender
 	used         bool         // markUsed has succeeded; used by the appender
 	usedReported bool         // Config.Used was called; used by the appender
@@ -304,12 +305,12 @@ func (s *Store) Old(f func(record []byte) error) error {
 // are called by one goroutine at a time.
 //
 // Records are urgent if this node created them. With durability Sync, other records wait in memory
-// until the next urgent ones.
+// until the next urgent ones. After a failed write they do not, or a failing disk would seem to work again.
 func (s *Store) Append(records []Record, urgent bool) error {
 	if s.installed.Load() {
 		return ErrInstalled
 	}
-	if s.cfg.Durability == Sync && !urgent && s.heldBytes < maxHeld {
+	if s.cfg.Durability == Sync && !urgent && s.heldBytes < maxHeld && !s.writeFailed {
 		s.held = append(s.held, records...)
 		for _, r := range records {
 			s.heldBytes += r.Size()
@@ -333,7 +334,9 @@ func (s *Store) Append(records []Record, urgent bool) error {
 // write writes the waiting records and the given ones.
 func (s *Store) write(records []Record) error {
 	all := append(s.held, records...)
-	if err := s.log.Append(all); err != nil {
+	err := s.log.Append(all)
+	s.writeFailed = err != nil
+	if err != nil {
 		if IsFull(err) {
 			s.noteFull()
 		}

@@ -277,6 +277,31 @@ func TestHeldRecords(t *testing.T) {
 	}
 }
 
+// A follower has no urgent records, so only Rotate finds that its disk is full.
+func TestNoRecordIsHeldWhileWritesFail(t *testing.T) {
+	files := faultfs.New(1)
+	s, err := Open(Config{Dir: t.TempDir(), Durability: Sync, FS: files})
+	kit.Must(t, err)
+	defer s.Close()
+	kit.Must(t, s.Append(Records([]byte("one")), false))
+
+	files.SetCapacity(0)
+	if _, err := s.Rotate(); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("Rotate: %v", err)
+	}
+	if err := s.Append(Records([]byte("two")), false); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("Append on the full disk: %v", err)
+	}
+
+	files.SetCapacity(-1)
+	kit.Must(t, s.Append(Records([]byte("two")), false))
+	written := s.Stats().Log.Bytes
+	kit.Must(t, s.Append(Records([]byte("three")), false))
+	if now := s.Stats().Log.Bytes; written == 0 || now != written {
+		t.Errorf("the log has %d bytes after the failure, and then %d", written, now)
+	}
+}
+
 // TestRotateWritesWhatIsHeld: waiting records go into the old segment, and two checkpoints with
 // records between them have different segments.
 func TestRotateWritesWhatIsHeld(t *testing.T) {
