@@ -211,7 +211,8 @@ func (i *instance) completeRoster(ctx context.Context) {
 	}
 
 	// This roster is intact, so silent members are no reason for a warning.
-	if i.users.RefreshRoster(ctx, i.rostersOf((*node.Node).List, func() {})) {
+	quietly := i.rostersOf((*node.Node).List, func() {})
+	for i.users.RefreshRoster(ctx, quietly) {
 		i.broker.UsersChanged()
 	}
 

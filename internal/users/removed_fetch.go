@@ -104,66 +104,61 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 	return s.roster.HasRemoved()
 }
 
-// RefreshRoster asks the members once if this node has started with a complete roster. Its files
-// never had the users that were added and removed while it was stopped. Logins do not wait for these,
-// since the node must also serve without the members. It reports whether it has added a user.
+// RefreshRoster asks the members if this node has started with a complete roster. Its files never had
+// the users that were added and removed while it was stopped. Logins do not wait for these, since the
+// node must also serve without the members. It returns like FetchOverdueRoster.
 func (s *Store) RefreshRoster(ctx context.Context, present AskRosters) (found bool) {
-	if s.roster.gap() != gapStopped {
-		return false
-	}
-
-	fetched, _, done := fetchRoster(ctx, present)
-	if !done {
-		return false
-	}
-
-	maps.DeleteFunc(fetched, isDisputed)
-	found = s.adoptUnknown(fetched)
-	s.roster.setGap(noGap)
-	if found {
-		s.saveRoster()
-		s.logRemoved()
-	}
-	return found
+	return s.roster.gap() == gapStopped && s.fetchUnknown(ctx, present)
 }
-
-func isDisputed(_ string, r *restriction) bool { return r.disputed }
 
 // FetchOverdueRoster keeps asking the members without which CompleteRoster has gone on. It returns
 // true when it has added a user, and should then be called again. It returns false when those members
 // have answered or left, or when ctx ends.
 func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRosters) (found bool) {
-	ask := present
-	asksAdmitting := s.roster.gap() == gapAdmitting
-	if asksAdmitting {
-		ask = admitting
+	switch s.roster.gap() {
+	case gapAdmitting:
+		return s.fetchUnknown(ctx, admitting)
+	case gapPresent:
+		return s.fetchUnknown(ctx, present)
 	}
+	return false
+}
 
-	for !found && s.roster.gap() != noGap && pace.Sleep(ctx, time.Second) {
+// fetchUnknown asks each second until it has added a user, or no answer is overdue. The latter ends the gap.
+func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
+	gap := s.roster.gap()
+	for {
 		fetched, overdue, done := fetchRoster(ctx, ask)
 		if !done {
 			return false
 		}
 
-		// The admitting list may tolerate fewer liars than the cluster, so it is believed only once.
-		if overdue && asksAdmitting {
-			continue
-		}
-		if overdue {
+		switch {
+		case overdue && gap == gapAdmitting:
+			clear(fetched) // that list may tolerate fewer liars than the cluster, so it is believed only once
+		case overdue || gap == gapStopped:
 			maps.DeleteFunc(fetched, isDisputed)
 		}
 
 		found = s.adoptUnknown(fetched)
+		if found {
+			s.logRemoved()
+		}
 		if !overdue {
 			s.roster.setGap(noGap)
 		}
 		if found || !overdue {
 			s.saveRoster()
-			s.logRemoved()
+			return found
+		}
+
+		if !pace.Sleep(ctx, time.Second) {
+			return false
 		}
 	}
-	return found
 }
+
+func isDisputed(_ string, r *restriction) bool { return r.disputed }
 
 // adoptUnknown adopts only the users that the roster lacks, since what this node has learnt meanwhile
 // is newer. It reports whether the roster has kept any of them.

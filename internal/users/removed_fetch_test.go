@@ -262,6 +262,36 @@ func TestANodeKeepsAskingMembersThatWaitThemselves(t *testing.T) {
 	})
 }
 
+func TestARestartedNodeKeepsAskingWhileTooFewMembersAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		if err := writeRoster(filepath.Join(dir, RosterFile), map[string]*restriction{"bob": {}}, true); err != nil {
+			t.Fatal(err)
+		}
+		s := startWithRoster(t, dir)
+		login := s.Ceilings("door")
+
+		door := RosterPage{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{}}`)}}
+		questions := 0
+		members := func(context.Context, string) RosterPages {
+			if questions++; questions < 5 {
+				return RosterPages{Pages: []RosterPage{door}, Faulty: 1, Enough: true, Overdue: true}
+			}
+			return RosterPages{Pages: []RosterPage{door, door}, Faulty: 1, Enough: true}
+		}
+
+		if found := s.RefreshRoster(t.Context(), members); !found || login[0]() == nil {
+			t.Errorf("found: %v; door has %v", found, login[0]())
+		}
+		if s.RefreshRoster(t.Context(), members) || questions != 5 {
+			t.Errorf("the node has asked %d times, want 5", questions)
+		}
+		if s = startWithRoster(t, dir); !pace.Closed(s.roster.complete) || s.removed("door") == nil {
+			t.Error("the answer is not saved")
+		}
+	})
+}
+
 // One member has an older claim, and a liar makes up another.
 func TestALiarShapesNoCeilingOfANodeThatHasARoster(t *testing.T) {
 	claims := func(door string) RosterPage {

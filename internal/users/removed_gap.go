@@ -14,8 +14,8 @@ const (
 	wipedSuffix    = ".wiped"    // the node has started without any data
 )
 
-// rosterGap is a special reason why a Roster may lack users. With gapAdmitting and gapPresent,
-// Store.FetchOverdueRoster keeps asking.
+// rosterGap is a special reason why a Roster may lack users. With the last three, logins do not wait,
+// and Store.fetchUnknown keeps asking.
 type rosterGap int32
 
 const (
