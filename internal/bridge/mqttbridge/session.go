@@ -39,6 +39,8 @@ type session struct {
 	// Late has the filters that were asked for after the session had begun. A broker that returns with
 	// an older copy of the session may lack them, and the CONNACK does not show that.
 	Late []connector.From `json:"late,omitempty"`
+	// LateKnown means that Late has been kept since the session began. Releases before 0.6.0 do not keep it.
+	LateKnown bool `json:"lateKnown,omitempty"`
 	// Abandoned has obsolete filters whose last SUBSCRIBE was not confirmed. The broker may have them.
 	Abandoned []connector.From `json:"abandoned,omitempty"`
 	// Doublings is how often the delay before retrying the failed filters has doubled.
@@ -89,6 +91,7 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 		}
 		failed := among(c.session.Failed, c.bridge.In)
 		c.session = session{Failed: failed, Doublings: c.session.Doublings, Stretch: c.session.Stretch}
+		c.session.LateKnown = len(c.bridge.In) > 0 // a bridge without filters need not store anything
 	}
 	if len(c.untriedFilters()) == 0 {
 		c.subscribed.Raise()
@@ -141,7 +144,7 @@ func (c *conn) renewFilters(ctx context.Context) error {
 	}
 
 	earlier := without(c.session.Filters, c.added)
-	if !c.mayBeFoxMQ() { // it may not heed the option, so ask only for what is at risk
+	if !c.mayBeFoxMQ() && c.session.LateKnown { // it may not heed the option, so ask only for what is at risk
 		earlier = among(earlier, c.session.Late)
 	}
 

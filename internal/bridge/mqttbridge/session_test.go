@@ -64,6 +64,36 @@ func TestARestoredSessionGetsItsFiltersAgain(t *testing.T) {
 	})
 }
 
+// Release 0.5.0 did not note which filters are younger than the session, so any of them may be missing.
+func TestOnlyASessionOfAnOlderReleaseGetsAllFiltersAgain(t *testing.T) {
+	for stored, want := range map[string]int{"": 1, `{"filters":[{"Name":"orders/#","QoS":1}]}`: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			filters := []connector.From{{Name: "orders/#", QoS: 1}}
+			bridge := connector.Bridge{Note: &noteInMemory{text: stored}, In: filters}
+			d := dialer{settings: &Settings{}, bridge: bridge}
+			b := &moodyBroker{hasSession: stored != ""}
+
+			for range 3 {
+				near, far := net.Pipe()
+				go b.serve(far)
+				c, err := d.logIn(t.Context(), func() bool { return true }, near, 0, false)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := c.(*conn).syncFilters(t.Context()); err != nil {
+					t.Error(err)
+				}
+				c.Close()
+				synctest.Wait()
+			}
+
+			if len(b.changes) != want {
+				t.Errorf("after the note %q, three connections make %q; want %d subscriptions", stored, b.changes, want)
+			}
+		})
+	}
+}
+
 // Between an UNSUBSCRIBE and a later SUBSCRIBE, the broker would drop what both filters match.
 func TestANewFilterBeginsBeforeTheOldOneEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
