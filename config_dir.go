@@ -51,7 +51,8 @@ func Load(dir string) (Options, error) {
 
 // LocalCluster returns the Options of n nodes that form a cluster on this machine's loopback. Run
 // each with its own Server. The cluster is stored in dir, so another call with the same directory
-// returns the same cluster with its data.
+// returns the same cluster with its data. The nodes' ports are free now, but not reserved: in parallel
+// tests, use package foxmqtest.
 func LocalCluster(dir string, n int) ([]Options, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("foxmq: a cluster needs at least 1 node, not %d", n)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
@@ -23,7 +24,7 @@ func increment(m *client.Message) error {
 func TestConditionsAndGet(t *testing.T) { eachKind(t, testConditionsAndGet) }
 
 func testConditionsAndGet(t *testing.T, k kind) {
-	nodes, ctx := startNodes(t, 4, admitUsers), kit.Context(t)
+	nodes, ctx := foxmqtest.Start(t, 4, admitUsers), kit.Context(t)
 	a, b := k.client(t, nodes, 0, "node0"), k.client(t, nodes, 3, "node3")
 	if r, err := b.Get(ctx, "a b"); err != nil || r.Payload != nil || r.Index != 0 {
 		t.Errorf("before: %+v, %v", r, err)

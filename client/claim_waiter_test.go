@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -18,7 +19,7 @@ func TestAWaiterKeepsItsClientID(t *testing.T) {
 		ids <- from.ID
 		return nil
 	}
-	cluster := startNodes(t, 1, func(o *foxmq.Options) {
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
 		grants(map[string]foxmq.Grant{"bob": {Open: true}})(o)
 		o.Hooks = append(o.Hooks, foxmq.Hooks{Subscribe: note})
 	})

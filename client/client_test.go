@@ -17,6 +17,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/foxmqtest"
 	mqttclient "github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/client/embedding"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -118,7 +119,7 @@ func TestADirectMessageWithoutRecipientIsReported(t *testing.T) {
 }
 
 func testADirectMessageWithoutRecipientIsReported(t *testing.T, k kind) {
-	cluster := startNodes(t, 1, admitUsers)
+	cluster := foxmqtest.Start(t, 1, admitUsers)
 	c := k.client(t, cluster, 0, "dispatcher")
 	must(c.Get(kit.Context(t), "a")) // waits for the machine level
 	kit.Dial(t, cluster.Addr(0), mqttclient.Options{ClientID: "here"})

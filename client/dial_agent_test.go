@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/singlenode"
@@ -25,7 +26,8 @@ func TestThePasswordIsAskedForAtEachConnect(t *testing.T) {
 		}
 		return &foxmq.Grant{Rules: allow("a")}, nil
 	}
-	addr := startNodes(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: authenticate}} }).Addr(0)
+	withHook := func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: authenticate}} }
+	addr := foxmqtest.Start(t, 1, withHook).Addr(0)
 	ctx := kit.Context(t)
 
 	o := client.DialOptions{Servers: []string{addr}, User: "bob", Password: "old"}
@@ -46,7 +48,7 @@ func TestThePasswordIsAskedForAtEachConnect(t *testing.T) {
 
 func TestADeniedCallNamesItsServer(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}})), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}})), kit.Context(t)
 	c := dialAs(t, cluster, "bob")
 	for _, err := range []error{
 		errorOf(c.Publish(ctx, client.Message{Topic: "b", QoS: 1})),

@@ -166,7 +166,7 @@ func count(t *testing.T, c program, topic string, qos byte, stop <-chan struct{}
 
 // It publishes as fast as the cluster orders, and would starve parallel tests.
 func TestADialledClientLosesNothingInARollingRestart(t *testing.T) {
-	cluster := startNodes(t, 4, admitUsers, func(o *foxmq.Options) { o.KeepStream = "1h" })
+	cluster := foxmqtest.Start(t, 4, admitUsers, func(o *foxmq.Options) { o.KeepStream = "1h" })
 	servers := addresses(cluster, 0, 1, 2, 3)
 	reader := dial(t, client.DialOptions{Servers: servers, User: "reader"})
 
@@ -243,7 +243,7 @@ func TestADialledClientLosesNothingInARollingRestart(t *testing.T) {
 
 func TestADialledClientOutlastsItsServers(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1), kit.Context(t)
 	c, got := dial(t, client.DialOptions{Servers: addresses(cluster, 0)}), make(inbox, 9)
 	s := c.mustSubscribe(t, "a", got.handle)
 	cluster.Stop(0)
@@ -295,7 +295,7 @@ func errorOf[T any](_ T, err error) error { return err }
 
 func TestALostAcknowledgementRepeatsNothing(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1, admitUsers), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1, admitUsers), kit.Context(t)
 	var cut cutter
 	c := dial(t, client.DialOptions{Servers: []string{proxy(t, cluster.Addr(0), cut.wrap)}})
 	got := make(inbox, 9)
@@ -337,7 +337,7 @@ func TestALostAcknowledgementRepeatsNothing(t *testing.T) {
 
 func TestManyWritesUnderWayTakeEffectOnceAndInOrder(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1, admitUsers), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1, admitUsers), kit.Context(t)
 	var cut cutter
 	c := dial(t, client.DialOptions{Servers: []string{proxy(t, cluster.Addr(0), cut.wrap)}})
 
@@ -417,7 +417,7 @@ func TestCloseWaitsForMessagesAcrossAReconnect(t *testing.T) {
 
 func TestCloseEndsCallsThatWaitForAServer(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1), kit.Context(t)
 	c := dial(t, client.DialOptions{Servers: addresses(cluster, 0)})
 	cluster.Stop(0)
 
@@ -444,7 +444,7 @@ func TestCloseEndsCallsThatWaitForAServer(t *testing.T) {
 // Send adds no ID, and the second node has not answered the first attempt.
 func TestAnotherNodeRepeatsALostPubrec(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 2, admitUsers), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 2, admitUsers), kit.Context(t)
 	var cut cutter
 	servers := []string{proxy(t, cluster.Addr(0), cut.wrap), proxy(t, cluster.Addr(1), cut.wrap)}
 	c, got := dial(t, client.DialOptions{Servers: servers}), make(inbox, 9)

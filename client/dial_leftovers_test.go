@@ -28,7 +28,7 @@ func expectSessions(t *testing.T, cluster *foxmqtest.Cluster, want int) {
 
 func TestARefusedDurableSubscriptionEndsOnlyItsOwnSession(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a", "foxmq/%u/durable/#")}}))
+	cluster := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a", "foxmq/%u/durable/#")}}))
 	c, ctx, got := dialAs(t, cluster, "bob"), kit.Context(t), make(inbox, 9)
 
 	expectError(t, errorOf(c.Subscribe(ctx, "b", got.handle, client.Durable("d"))), mqtt.NotAuthorized)
@@ -56,7 +56,7 @@ func TestARefusedDurableSubscriptionEndsOnlyItsOwnSession(t *testing.T) {
 
 func TestASubscribeThatLosesItsConnectionLeavesNoSession(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, admitUsers)
+	cluster := foxmqtest.Start(t, 1, admitUsers)
 	var cut cutter
 	c := dial(t, client.DialOptions{Servers: []string{proxy(t, cluster.Addr(0), cut.wrap)}})
 
@@ -83,7 +83,7 @@ func (w tripwire) Read(b []byte) (int, error) {
 
 func TestACancelledSubscribeLeavesNothing(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, admitUsers)
+	cluster := foxmqtest.Start(t, 1, admitUsers)
 	var at atomic.Int32
 	tripped, goOn := make(chan struct{}), make(chan struct{})
 	trip := func() {
@@ -124,7 +124,7 @@ func TestACancelledSubscribeLeavesNothing(t *testing.T) {
 // A durable subscription's session would never expire, and only CONNACK tells whether it is new.
 func TestACancelledDurableSubscribeLeavesNoSession(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, admitUsers)
+	cluster := foxmqtest.Start(t, 1, admitUsers)
 	tripped, goOn := make(chan struct{}), make(chan struct{})
 
 	var at, connections atomic.Int32
@@ -164,7 +164,7 @@ func TestConcurrentCallsShareFewConnections(t *testing.T) {
 		logins.Add(1)
 		return &foxmq.Grant{Open: true}, nil
 	}
-	cluster := startNodes(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: count}} })
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: count}} })
 	c, ctx := dialAs(t, cluster, "bob"), kit.Context(t)
 	c.mustRetain(t, "a/7", "seven")
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/foxmqtest"
 	mqttclient "github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -28,7 +29,7 @@ func TestALoginByClientIDGetsMessagesOrAnError(t *testing.T) {
 		}
 		return &foxmq.Grant{Rules: allow("orders/all/#")}, nil
 	}
-	cluster := startNodes(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: byID}} })
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: byID}} })
 	ctx := kit.Context(t)
 
 	c := dial(t, client.DialOptions{Servers: addresses(cluster, 0), User: "robot", ClientID: "robot"})
@@ -58,7 +59,7 @@ func TestALoginByClientIDGetsMessagesOrAnError(t *testing.T) {
 func TestALaterRuleByClientIDEndsASubscription(t *testing.T) {
 	t.Parallel()
 	var file string
-	cluster := startNodes(t, 1, func(o *foxmq.Options) { file = filepath.Join(o.Dir, "permissions.toml") })
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { file = filepath.Join(o.Dir, "permissions.toml") })
 	ctx := kit.Context(t)
 
 	c := dial(t, client.DialOptions{Servers: addresses(cluster, 0), ClientID: "robot"})
@@ -82,7 +83,7 @@ topic = [{ filter = "orders/%c", allowed = ["subscribe"] }, { filter = "orders/#
 func TestALostPermissionEndsWorkersAndOtherWaits(t *testing.T) {
 	t.Parallel()
 	var file string
-	cluster := startNodes(t, 1, func(o *foxmq.Options) { file = filepath.Join(o.Dir, "permissions.toml") })
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { file = filepath.Join(o.Dir, "permissions.toml") })
 	ctx := kit.Context(t)
 	permit := func(rules string) {
 		kit.Must(t, os.WriteFile(file, []byte("default = 'allow'\n[permissions.'*']\ntopic = ["+rules+"]"), 0o600))
@@ -142,7 +143,7 @@ func TestMosquittosACLRefusesOnlyFiltersThatDependOnTheClientID(t *testing.T) {
 		"unlisted-users = 'certified'\nacl-file = '" + filepath.Join(dir, "acl") + "'\n"
 	kit.Must(t, os.WriteFile(filepath.Join(dir, "acl"), []byte(acl), 0o600))
 	kit.Must(t, os.WriteFile(filepath.Join(dir, "foxmq.toml"), []byte(source), 0o600))
-	cluster := startNodes(t, 1, func(o *foxmq.Options) {
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
 		o.SourcesFile = filepath.Join(dir, "foxmq.toml")
 		o.AllowAnonymousLogin = false
 	})
@@ -167,7 +168,7 @@ func (c olderConn) Write(b []byte) (int, error) {
 
 func TestAnOlderNodeMustPermitTheWholeFilter(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("orders/%c", "orders/all/#")}}))
+	cluster := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("orders/%c", "orders/all/#")}}))
 	ctx := kit.Context(t)
 
 	conn, err := net.Dial("tcp", cluster.Addr(0))
@@ -190,7 +191,7 @@ func TestAWorkerThatMayOnlyJoinWaitsForItsQueue(t *testing.T) {
 		lastID.Store(l.ID)
 		return &foxmq.Grant{Rules: allow("$queue/q")}, nil
 	}
-	cluster := startNodes(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: joinOnly}} })
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: joinOnly}} })
 	ctx, server := kit.Context(t), cluster.Server(0)
 
 	c, got := dialAs(t, cluster, "robot"), make(inbox, 1)

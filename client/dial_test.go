@@ -98,7 +98,7 @@ func TestDialRefusesBadOptions(t *testing.T) {
 
 func TestDialTriesEachServerOnce(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {}, "": {}})), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {}, "": {}})), kit.Context(t)
 	first, second := kit.FreeAddr(t, "tcp"), kit.FreeAddr(t, "tcp")
 
 	_, err := client.Dial(ctx, client.DialOptions{Servers: []string{first, second}})
@@ -112,7 +112,7 @@ func TestDialTriesEachServerOnce(t *testing.T) {
 	dial(t, o).mustPublish(t, "a", "")
 
 	// One server's refusal does not speak for the others.
-	o.Servers = append(addresses(startNodes(t, 1, grants(nil)), 0), cluster.Addr(0))
+	o.Servers = append(addresses(foxmqtest.Start(t, 1, grants(nil)), 0), cluster.Addr(0))
 	dial(t, o).mustPublish(t, "a", "")
 
 	// A token is a password without a user.
@@ -151,7 +151,7 @@ func TestDialWithTLS(t *testing.T) {
 	trust := &tls.Config{RootCAs: x509.NewCertPool()}
 	trust.RootCAs.AppendCertsFromPEM(must(os.ReadFile(certFile)))
 
-	cluster := startNodes(t, 1, func(o *foxmq.Options) {
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
 		o.TLSCertFile, o.TLSKeyFile = certFile, keyFile
 		o.MQTTS, o.MQTTSAddr = true, "127.0.0.1:0"
 		o.SecureWebSockets, o.SecureWebSocketsAddr = true, "127.0.0.1:0"
@@ -175,7 +175,7 @@ func TestDialWithTLS(t *testing.T) {
 
 func TestDialAFollower(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1, admitUsers, func(o *foxmq.Options) { o.KeepStream = "1h" }), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1, admitUsers, func(o *foxmq.Options) { o.KeepStream = "1h" }), kit.Context(t)
 	follower := cluster.AddFollower()
 	c, got := dial(t, client.DialOptions{Servers: addresses(cluster, follower, 0), User: "bob"}), make(inbox, 9)
 	s := c.mustSubscribe(t, "counter", got.handle, client.Durable("d"))
@@ -207,7 +207,7 @@ func TestDialAFollower(t *testing.T) {
 func TestDialUnderRestrictivePermissions(t *testing.T) {
 	t.Parallel()
 	unretained := foxmq.Rule{Allow: true, Publish: true, Subscribe: true, Unretained: true, Filter: "foxmq/%u/#"}
-	cluster := startNodes(t, 1, grants(map[string]foxmq.Grant{
+	cluster := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{
 		"whole":      {Rules: allow("a", "foxmq/%u/durable/#", "foxmq/%u/client/#", "$foxmq/claim/lock")},
 		"responder":  {Rules: allow("a", "foxmq/+/client/#", "$foxmq/client/#")},
 		"bare":       {Rules: allow("a")},
@@ -253,7 +253,7 @@ func TestDialUnderRestrictivePermissions(t *testing.T) {
 
 func TestADialledClientIsToldOfDenialsThatDevicesAreNot(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}}), func(o *foxmq.Options) {
+	cluster := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}}), func(o *foxmq.Options) {
 		o.DeniedPublish = "drop"
 		o.DeniedSubscribe = "ignore"
 	})
@@ -309,7 +309,7 @@ func TestAReplyIsAsSafeAsItsRequest(t *testing.T) {
 // A handler that returned the refusal would get the same request for ever, and no later one.
 func TestADialledClientsReplyAtQoS0WaitsForNoAnswer(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("ask", "allowed")}}))
+	cluster := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("ask", "allowed")}}))
 	c, ctx, got := dialAs(t, cluster, "bob"), kit.Context(t), make(inbox, 9)
 	c.mustSubscribe(t, "ask", got.handle)
 	c.mustSubscribe(t, "allowed", got.handle)
@@ -325,7 +325,7 @@ func TestADialledClientsReplyAtQoS0WaitsForNoAnswer(t *testing.T) {
 
 func TestADialledClientIsToldOfItsQuota(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Open: true, MaxConnections: 1}}))
+	cluster := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Open: true, MaxConnections: 1}}))
 	c, ctx := dialAs(t, cluster, "bob"), kit.Context(t)
 
 	expectError(t, errorOf(c.Subscribe(ctx, "a", inbox(nil).handle)), mqtt.QuotaExceeded)
@@ -388,7 +388,7 @@ func TestAPrefixHasItsOwnDurableSubscriptions(t *testing.T) {
 
 func TestADialledClientLeavesNoSessionsBehind(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}})), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}})), kit.Context(t)
 	c := dialAs(t, cluster, "bob")
 	c.mustSubscribe(t, "a", make(inbox, 9).handle)
 	expectError(t, errorOf(c.Subscribe(ctx, "b", inbox(nil).handle)), mqtt.NotAuthorized)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/singlenode"
@@ -14,7 +15,7 @@ import (
 
 func TestWildcardsSeeNoElection(t *testing.T) {
 	t.Parallel()
-	cluster := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a", "foxmq/%u/durable/#")}}))
+	cluster := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a", "foxmq/%u/durable/#")}}))
 	all, got := make(inbox, 9), make(inbox, 9)
 	program{cluster.Client(0)}.mustSubscribe(t, "#", all.handle)
 
@@ -83,7 +84,7 @@ func TestHooksGuardAndMoveElections(t *testing.T) {
 			return move(from, &s.Filter)
 		},
 	}
-	cluster := startNodes(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{hooks} })
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{hooks} })
 
 	for _, user := range []string{"bob", "$hidden"} {
 		c, got := dialAs(t, cluster, user), make(inbox, 9)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -41,7 +42,7 @@ func (l *logLines) count(words string) int {
 func TestIgnoredSettingsAndDroppedJobsAreLogged(t *testing.T) {
 	eachKind(t, func(t *testing.T, k kind) {
 		log, ctx := new(logLines), kit.Context(t)
-		cluster := startNodes(t, 1, func(o *foxmq.Options) {
+		cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
 			if k == embedded {
 				o.Logger = log.logger()
 			}
@@ -88,7 +89,7 @@ func TestIgnoredSettingsAndDroppedJobsAreLogged(t *testing.T) {
 
 func TestARefusalPointsToTheQueues(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1), kit.Context(t)
 	settings := foxmq.QueueSettings{Filter: "job", MaxMessages: 1, AtLimit: "refuse"}
 	kit.Must(t, cluster.Server(0).SetQueue(ctx, "q", settings))
 
@@ -100,7 +101,7 @@ func TestARefusalPointsToTheQueues(t *testing.T) {
 func TestAWatcherWaitsForItsPermission(t *testing.T) {
 	t.Parallel()
 	var file string
-	cluster := startNodes(t, 1, func(o *foxmq.Options) { file = filepath.Join(o.Dir, "permissions.toml") })
+	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { file = filepath.Join(o.Dir, "permissions.toml") })
 	log, ctx, operator := new(logLines), kit.Context(t), cluster.Client(0)
 	permit := func(rules string) {
 		kit.Must(t, os.WriteFile(file, []byte("default = 'allow'\n[permissions.'*']\ntopic = ["+rules+"]"), 0o600))

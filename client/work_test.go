@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/singlenode"
@@ -41,7 +42,7 @@ func TestAWorkerHoldsOneJobAndReturnsItWhenClosed(t *testing.T) {
 
 func TestAJobRunsOnceAcrossAReconnect(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1), kit.Context(t)
 	c, network := dialThroughOutage(t, cluster.Addr(0), client.DialOptions{})
 	got, finish := make(inbox, 9), make(chan struct{})
 	for range 2 {
@@ -66,7 +67,7 @@ func TestAJobRunsOnceAcrossAReconnect(t *testing.T) {
 
 func TestAClosedWorkerFinishesItsJobAcrossAReconnect(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := startNodes(t, 1), kit.Context(t)
+	cluster, ctx := foxmqtest.Start(t, 1), kit.Context(t)
 	c, network := dialThroughOutage(t, cluster.Addr(0), client.DialOptions{})
 
 	for _, queue := range []string{"online", "offline"} { // how the job ends

@@ -44,7 +44,11 @@ type node struct {
 // nodes' warnings and errors go to the test's log.
 func Start(t testing.TB, n int, change ...func(*foxmq.Options)) *Cluster {
 	t.Helper()
-	all, err := foxmq.LocalCluster(t.TempDir(), n)
+	dir := t.TempDir()
+	if err := reserveMembers(t, dir, n); err != nil {
+		t.Fatal(err)
+	}
+	all, err := foxmq.LocalCluster(dir, n)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,6 +100,9 @@ func (c *Cluster) add(o foxmq.Options, change []func(*foxmq.Options)) int {
 	o.Logger = slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	for _, f := range slices.Concat(c.change, change) {
 		f(&o)
+	}
+	if o.MQTTAddr == "" {
+		o.MQTTAddr = reserveListener(c.t)
 	}
 
 	i := len(c.nodes)

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/addressbook"
 )
 
 // TestARestartedNodeHasItsData retains a message on one node, stops that, and reads it there when
@@ -81,5 +84,24 @@ func TestAStoppedNode(t *testing.T) {
 	c.Stop(0)
 	if c.Addr(0) != addr {
 		t.Errorf("the address is %s, want %s", c.Addr(0), addr)
+	}
+}
+
+// The system could give a port of its own range to another socket before a node starts, or while it is stopped.
+func TestNodesUseNoPortThatTheSystemHandsOut(t *testing.T) {
+	t.Parallel()
+	const firstOfTheSystem = 32768 // on Linux; later elsewhere
+
+	var dir string
+	c := foxmqtest.Start(t, 1, func(o *foxmq.Options) { dir = o.Dir })
+	book, err := addressbook.Load(filepath.Join(dir, "address-book.toml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, addr := range []string{book.Members[0].Addr, c.Addr(0), c.Addr(c.AddFollower())} {
+		if netip.MustParseAddrPort(addr).Port() >= firstOfTheSystem {
+			t.Errorf("a node listens on %s", addr)
+		}
 	}
 }

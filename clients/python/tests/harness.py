@@ -68,9 +68,9 @@ def listeners(ports):
 
 
 def unused_addresses():
-    """Like test/kit/ports.go: the system gives these ports to nobody, and a listener on the first of a block reserves it."""
+    """Like internal/util/ports: the system gives these ports to nobody. A listener on a block's first reserves it."""
     reservations = []  # nodes may still use the earlier blocks
-    for reservation in listeners(range(12000, 32000, BLOCK)):
+    for reservation in listeners(range(12223, 32223, BLOCK)):
         reservations.append(reservation)
         first = reservation.getsockname()[1]
         for listener in listeners(range(first + 1, first + BLOCK)):

@@ -13,7 +13,6 @@ import (
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/listener/inproc"
-	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Node is a cluster of one node that runs in the test's process.
@@ -40,10 +39,6 @@ func StartRisen(t testing.TB, change ...func(*foxmq.Options)) *Node {
 
 func start(t testing.TB, change ...func(*foxmq.Options)) *Node {
 	t.Helper()
-
-	// Another socket could take a port of the system's choice during a restart.
-	change = append(change, func(o *foxmq.Options) { o.MQTTAddr = kit.FreeAddr(t, "tcp") })
-
 	n := &Node{inside: listener.NewHandoff(), cluster: foxmqtest.Start(t, 1, change...)}
 	n.Addr = n.cluster.Addr(0)
 	n.serve()
