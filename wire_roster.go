@@ -60,10 +60,10 @@ func (i *instance) warnOfIncompleteRoster() {
 		"stop this node, copy "+users.RosterFile+" from an older, intact member, and delete "+users.RosterFile+".*"))
 }
 
-// rostersOf asks those members of a list that are still members. It calls warn if users may be missing.
-func (i *instance) rostersOf(list func(*node.Node) *membership.List, warn func()) users.AskRosters {
+// rostersOf asks those members of a list that are still members. It warns if users may be missing.
+func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
 	var wait rosterWait
-	warn = sync.OnceFunc(warn)
+	warn := sync.OnceFunc(i.warnOfIncompleteRoster)
 
 	return func(ctx context.Context, after string) users.RosterPages {
 		n := i.node.Node()
@@ -89,11 +89,17 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List, warn func()
 		enough := wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
 		tooFew := answers.given <= faulty || answers.missing > tolerated
 		lacksVotes := answers.missing > 0 || countWiped(pages) > 0
-		if enough && (tooFew || membersWait || answers.unconfirmed && lacksVotes) {
+		mayLackUsers := tooFew || membersWait || answers.unconfirmed && lacksVotes
+
+		// An intact roster needs no warning. And since no login waits for it, the node can ask for longer.
+		votes := answers.given
+		if i.users.IsRefreshing() {
+			votes = countWitnesses(members, pages, errs, i.number())
+		} else if enough && mayLackUsers {
 			warn()
 		}
 
-		overdue := membersWait || answers.given <= faulty && answers.given+answers.missing > faulty
+		overdue := membersWait || votes <= faulty && votes+answers.missing > faulty
 		return users.RosterPages{Pages: pages, Faulty: faulty, Enough: enough, Overdue: overdue}
 	}
 }
@@ -117,6 +123,16 @@ func discountWiped(pages []users.RosterPage, given, faulty int) (counted, mayBeF
 func tooManyWait(pages []users.RosterPage, given, faulty int) bool {
 	waiting := container.Count(pages, func(p users.RosterPage) bool { return p.Overdue })
 	return waiting > faulty && given-waiting <= 2*faulty
+}
+
+// countWitnesses counts the answers that can confirm a user whom this node lacks.
+func countWitnesses(members []int, pages []users.RosterPage, errs []error, self int) (witnesses int) {
+	for slot, member := range members {
+		if member != self && errs[slot] == nil && !pages[slot].Wiped {
+			witnesses++
+		}
+	}
+	return witnesses
 }
 
 func countWiped(pages []users.RosterPage) int {
@@ -210,15 +226,9 @@ func (i *instance) completeRoster(ctx context.Context) {
 		return
 	}
 
-	// This roster is intact, so silent members are no reason for a warning.
-	quietly := i.rostersOf((*node.Node).List, func() {})
-	for i.users.RefreshRoster(ctx, quietly) {
-		i.broker.UsersChanged()
-	}
-
 	// A newcomer may believe the admitting list, since it has trusted that list for the whole state.
-	admitting := i.rostersOf((*node.Node).AdmittedBy, i.warnOfIncompleteRoster)
-	present := i.rostersOf((*node.Node).List, i.warnOfIncompleteRoster)
+	admitting := i.rostersOf((*node.Node).AdmittedBy)
+	present := i.rostersOf((*node.Node).List)
 	if i.users.CompleteRoster(ctx, admitting, present) {
 		i.broker.UsersChanged()
 	}

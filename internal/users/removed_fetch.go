@@ -104,58 +104,56 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 	return s.roster.HasRemoved()
 }
 
-// RefreshRoster asks the members if this node has started with a complete roster. Its files never had
-// the users that were added and removed while it was stopped. Logins do not wait for these, since the
-// node must also serve without the members. It returns like FetchOverdueRoster.
-func (s *Store) RefreshRoster(ctx context.Context, present AskRosters) (found bool) {
-	return s.roster.gap() == gapStopped && s.fetchUnknown(ctx, present)
-}
-
-// FetchOverdueRoster keeps asking the members without which CompleteRoster has gone on. It returns
-// true when it has added a user, and should then be called again. It returns false when those members
-// have answered or left, or when ctx ends.
+// FetchOverdueRoster keeps asking the members for users that a roster may lack although logins no
+// longer wait; see rosterGap. It returns true when it has added a user, and should then be called
+// again. It returns false when those members have answered or left, or when ctx ends.
 func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRosters) (found bool) {
+	ask := present
+	pauses := pace.Backoff{Min: time.Second, Max: time.Second}
 	switch s.roster.gap() {
 	case gapAdmitting:
-		return s.fetchUnknown(ctx, admitting)
-	case gapPresent:
-		return s.fetchUnknown(ctx, present)
+		ask = admitting
+	case gapStopped:
+		pauses.Max = 30 * time.Second // a member that others relay for may stay that way, on a thin link
+	}
+
+	for s.roster.gap() != noGap && ctx.Err() == nil {
+		if s.fetchUnknown(ctx, ask) {
+			return true
+		}
+		if s.roster.gap() != noGap {
+			pace.Sleep(ctx, pauses.Next())
+		}
 	}
 	return false
 }
 
-// fetchUnknown asks each second until it has added a user, or no answer is overdue. The latter ends the gap.
+// fetchUnknown asks once, and reports whether it has added a user. It ends the gap unless answers are overdue.
 func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
-	gap := s.roster.gap()
-	for {
-		fetched, overdue, done := fetchRoster(ctx, ask)
-		if !done {
-			return false
-		}
-
-		switch {
-		case overdue && gap == gapAdmitting:
-			clear(fetched) // that list may tolerate fewer liars than the cluster, so it is believed only once
-		case overdue || gap == gapStopped:
-			maps.DeleteFunc(fetched, isDisputed)
-		}
-
-		found = s.adoptUnknown(fetched)
-		if found {
-			s.logRemoved()
-		}
-		if !overdue {
-			s.roster.setGap(noGap)
-		}
-		if found || !overdue {
-			s.saveRoster()
-			return found
-		}
-
-		if !pace.Sleep(ctx, time.Second) {
-			return false
-		}
+	fetched, overdue, done := fetchRoster(ctx, ask)
+	if !done {
+		return false
 	}
+
+	// The admitting list may tolerate fewer liars than the cluster, so it is believed only once.
+	if overdue && s.roster.gap() == gapAdmitting {
+		return false
+	}
+	if overdue || s.IsRefreshing() {
+		maps.DeleteFunc(fetched, isDisputed)
+	}
+
+	found = s.adoptUnknown(fetched)
+	if !overdue {
+		s.roster.setGap(noGap)
+	}
+	if found || !overdue {
+		s.saveRoster()
+	}
+	if found {
+		s.logRemoved()
+	}
+	return found
 }
 
 func isDisputed(_ string, r *restriction) bool { return r.disputed }

@@ -280,10 +280,10 @@ func TestARestartedNodeKeepsAskingWhileTooFewMembersAnswer(t *testing.T) {
 			return RosterPages{Pages: []RosterPage{door, door}, Faulty: 1, Enough: true}
 		}
 
-		if found := s.RefreshRoster(t.Context(), members); !found || login[0]() == nil {
+		if found := s.FetchOverdueRoster(t.Context(), nil, members); !found || login[0]() == nil {
 			t.Errorf("found: %v; door has %v", found, login[0]())
 		}
-		if s.RefreshRoster(t.Context(), members) || questions != 5 {
+		if s.FetchOverdueRoster(t.Context(), nil, members) || questions != 5 {
 			t.Errorf("the node has asked %d times, want 5", questions)
 		}
 		if s = startWithRoster(t, dir); !pace.Closed(s.roster.complete) || s.removed("door") == nil {
@@ -307,7 +307,7 @@ func TestALiarShapesNoCeilingOfANodeThatHasARoster(t *testing.T) {
 	}
 	s := startWithRoster(t, dir)
 	login := s.Ceilings("ann")
-	if !s.RefreshRoster(t.Context(), members) || login[0]() == nil || s.removed("door") != nil {
+	if !s.FetchOverdueRoster(t.Context(), nil, members) || login[0]() == nil || s.removed("door") != nil {
 		t.Errorf("ann has %v, door %+v", login[0](), s.removed("door"))
 	}
 

@@ -15,7 +15,7 @@ const (
 )
 
 // rosterGap is a special reason why a Roster may lack users. With the last three, logins do not wait,
-// and Store.fetchUnknown keeps asking.
+// and Store.FetchOverdueRoster keeps asking.
 type rosterGap int32
 
 const (
@@ -24,7 +24,7 @@ const (
 	gapNewcomer            // see Store.MarkNewcomer
 	gapAdmitting           // the node has gone on without the members that admitted it
 	gapPresent             // the node has gone on without the present members
-	gapStopped             // see Store.RefreshRoster
+	gapStopped             // see Store.IsRefreshing
 )
 
 func (r *Roster) gap() rosterGap     { return rosterGap(r.storedGap.Load()) }
@@ -77,3 +77,8 @@ func (s *Store) mark(g rosterGap) {
 
 // IsNewcomer reports whether the roster still lacks the removed users of the members that admit this node.
 func (s *Store) IsNewcomer() bool { return s.roster.gap() == gapNewcomer }
+
+// IsRefreshing reports whether this node has started with a complete roster, and not yet heard from the
+// members. Its files never had the users that were added and removed while it was stopped. Logins do not
+// wait for these, since the node must also serve without the members.
+func (s *Store) IsRefreshing() bool { return s.roster.gap() == gapStopped }

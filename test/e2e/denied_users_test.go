@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -241,6 +242,35 @@ func TestANodeThatWasStoppedMeanwhileFetchesTheRulesOfRemovedUsers(t *testing.T)
 	c.Stop(3)
 	c.Restart(3)
 	expectDoorIsLimited(t, c, []int{3})
+}
+
+// One member's word is not enough, and the node's own answer must not count as a second.
+func TestANodeThatRestartsWithOneLinkFetchesTheRulesOfRemovedUsersLater(t *testing.T) {
+	t.Parallel()
+	_, hash := users.NewSecret()
+	c := cluster.New(t, cluster.Config{Nodes: 4, Behind: true, Files: map[string]string{
+		"users.toml":       trustDoor["users.toml"] + users.Record("door", hash),
+		"permissions.toml": "[[permissions.door.topic]]\nfilter = 'vault/#'\n",
+	}})
+	c.Stop(3)
+	stopped := filepath.Join(c.DataDir(3), users.RosterFile)
+	kit.Must(t, os.WriteFile(stopped, []byte("{}"), 0o600)) // as if door had been added after the stop
+
+	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
+	for _, n := range c.Nodes[:3] {
+		awaitSaid(n, "rules of removed users still limit")
+	}
+
+	for _, other := range []int{1, 2} {
+		c.Network.Set(3, other, cluster.Link{Cut: true})
+		c.Network.Set(other, 3, cluster.Link{Cut: true})
+	}
+	c.Restart(3)
+	c.WaitReady(3)
+	time.Sleep(20 * time.Second) // longer than the node waits for missing answers
+
+	c.Network.Heal()
+	awaitSaid(c.Nodes[3], "rules of removed users still limit")
 }
 
 // The replacement has the old member's number. Its own silence would be a second one, beside node 0's.
