@@ -85,21 +85,27 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		}
 		answers.unconfirmed = users.HasUnconfirmed(pages, faulty)
 
+		refreshing := i.users.IsRefreshing()
+		votes := answers.given
+		if refreshing {
+			votes = countWitnesses(members, pages, errs, i.number())
+		}
+		overdue := membersWait || votes <= faulty && votes+answers.missing > faulty
+
+		// A refresh asks again later. It needs its patience then, since links return one by one.
+		if refreshing && overdue {
+			wait = rosterWait{}
+			return users.RosterPages{Pages: pages, Faulty: faulty, Enough: ctx.Err() == nil, Overdue: true}
+		}
+
 		tolerated := event.Members(len(present.Members)).Faulty()
 		enough := wait.over(answers, faulty, tolerated, time.Now()) && ctx.Err() == nil
 		tooFew := answers.given <= faulty || answers.missing > tolerated
 		lacksVotes := answers.missing > 0 || countWiped(pages) > 0
 		mayLackUsers := tooFew || membersWait || answers.unconfirmed && lacksVotes
-
-		// An intact roster needs no warning. And since no login waits for it, the node can ask for longer.
-		votes := answers.given
-		if i.users.IsRefreshing() {
-			votes = countWitnesses(members, pages, errs, i.number())
-		} else if enough && mayLackUsers {
+		if enough && mayLackUsers && !refreshing { // the warning's remedy is not for an intact roster
 			warn()
 		}
-
-		overdue := membersWait || votes <= faulty && votes+answers.missing > faulty
 		return users.RosterPages{Pages: pages, Faulty: faulty, Enough: enough, Overdue: overdue}
 	}
 }

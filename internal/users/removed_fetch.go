@@ -114,7 +114,7 @@ func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRo
 	case gapAdmitting:
 		ask = admitting
 	case gapStopped:
-		pauses.Max = 30 * time.Second // a member that others relay for may stay that way, on a thin link
+		pauses.Max = 10 * time.Second // a member that others relay for may stay that way, on a thin link
 	}
 
 	for s.roster.gap() != noGap && ctx.Err() == nil {
