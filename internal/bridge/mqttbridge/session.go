@@ -36,10 +36,10 @@ type session struct {
 	// Failed has the filters whose SUBSCRIBE was refused or ended the connection, the latest last.
 	// They are retried after the others.
 	Failed []connector.From `json:"failed,omitempty"`
-	// Late has the filters that were asked for after the session had begun. A broker that returns with
-	// an older copy of the session may lack them, and the CONNACK does not show that.
+	// Late has the filters that were asked for after the first session had begun. A broker that returns
+	// with an older copy of a session may lack them, and the CONNACK does not show that.
 	Late []connector.From `json:"late,omitempty"`
-	// LateKnown means that Late has been kept since the session began. Releases before 0.6.0 do not keep it.
+	// LateKnown means that Late has been kept since the first session. Releases before 0.6.0 do not keep it.
 	LateKnown bool `json:"lateKnown,omitempty"`
 	// Abandoned has obsolete filters whose last SUBSCRIBE was not confirmed. The broker may have them.
 	Abandoned []connector.From `json:"abandoned,omitempty"`
@@ -86,12 +86,7 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	if c.client.Connack().SessionPresent {
 		c.noteLate(without(c.bridge.In, c.session.Filters))
 	} else {
-		if len(c.session.Filters) > 0 && o.Resume {
-			c.bridge.ReportLostSession()
-		}
-		failed := among(c.session.Failed, c.bridge.In)
-		c.session = session{Failed: failed, Doublings: c.session.Doublings, Stretch: c.session.Stretch}
-		c.session.LateKnown = len(c.bridge.In) > 0 // a bridge without filters need not store anything
+		c.beginSession(len(c.session.Filters) > 0 && o.Resume)
 	}
 	if len(c.untriedFilters()) == 0 {
 		c.subscribed.Raise()
@@ -105,6 +100,26 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	c.session.Filters = without(c.session.Filters, c.bridge.In)
 	_ = c.storeSession(ctx, c.session) // if this fails, subscribe stores it
 	return nil
+}
+
+// beginSession forgets the subscriptions. If the broker has lost a session, it may still return with a
+// copy of that, so late filters stay late.
+func (c *conn) beginSession(lost bool) {
+	if lost {
+		c.bridge.ReportLostSession()
+		c.noteLate(without(c.bridge.In, c.session.Filters))
+	} else if len(c.session.Late) == 0 {
+		c.session.LateKnown = len(c.bridge.In) > 0 // a bridge without filters need not store anything
+	}
+
+	old := c.session
+	c.session = session{
+		Failed:    among(old.Failed, c.bridge.In),
+		Late:      among(old.Late, c.bridge.In),
+		LateKnown: old.LateKnown,
+		Doublings: old.Doublings,
+		Stretch:   old.Stretch,
+	}
 }
 
 // noteLate adds filters to session.Late, and drops those that the settings lack.

@@ -64,6 +64,46 @@ func TestARestoredSessionGetsItsFiltersAgain(t *testing.T) {
 	})
 }
 
+// sync connects a bridge, lets it subscribe and renew its filters, and disconnects it.
+func (b *moodyBroker) sync(t *testing.T, d dialer) {
+	near, far := net.Pipe()
+	go b.serve(far)
+	defer synctest.Wait()
+
+	c, err := d.logIn(t.Context(), func() bool { return true }, near, 0, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.(*conn).syncFilters(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+// An operator starts the broker without its store, and only then finds the backup.
+func TestALateFilterIsRenewedInACopyOfALostSession(t *testing.T) {
+	for _, lostAt := range []int{1, 2} { // as the filter is added, or afterwards
+		synctest.Test(t, func(t *testing.T) {
+			d := dialer{settings: &Settings{}, bridge: connector.Bridge{Note: &noteInMemory{}}}
+			d.bridge.In = []connector.From{{Name: "first", QoS: 1}}
+			b := &moodyBroker{}
+			b.sync(t, d)
+
+			d.bridge.In = append(d.bridge.In, connector.From{Name: "later", QoS: 1})
+			for connection := 1; connection <= 2; connection++ {
+				b.hasSession = connection != lostAt
+				b.sync(t, d)
+			}
+
+			b.filters = []string{"first"}
+			b.sync(t, d)
+			if want := []string{"first", "later"}; !slices.Equal(b.filters, want) {
+				t.Errorf("lost at connection %d: the restored session has %q, want %q", lostAt, b.filters, want)
+			}
+		})
+	}
+}
+
 // Release 0.5.0 did not note which filters are younger than the session, so any of them may be missing.
 func TestOnlyASessionOfAnOlderReleaseGetsAllFiltersAgain(t *testing.T) {
 	for stored, want := range map[string]int{"": 1, `{"filters":[{"Name":"orders/#","QoS":1}]}`: 3} {
@@ -74,19 +114,8 @@ func TestOnlyASessionOfAnOlderReleaseGetsAllFiltersAgain(t *testing.T) {
 			b := &moodyBroker{hasSession: stored != ""}
 
 			for range 3 {
-				near, far := net.Pipe()
-				go b.serve(far)
-				c, err := d.logIn(t.Context(), func() bool { return true }, near, 0, false)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := c.(*conn).syncFilters(t.Context()); err != nil {
-					t.Error(err)
-				}
-				c.Close()
-				synctest.Wait()
+				b.sync(t, d)
 			}
-
 			if len(b.changes) != want {
 				t.Errorf("after the note %q, three connections make %q; want %d subscriptions", stored, b.changes, want)
 			}
