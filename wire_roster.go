@@ -76,6 +76,12 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		pages, errs := i.askPages(ctx, members, after)
 		answers := countAnswers(members, errs, i.memberLinks(), i.livingMembers())
 
+		// With a liar's echo, this node's outdated rules would have enough votes.
+		refreshing := i.users.IsRefreshing()
+		if own := slices.Index(members, i.number()); refreshing && own >= 0 {
+			pages[own] = users.RosterPage{}
+		}
+
 		// The present members are asked last, so only their waiting needs to prolong the fetch.
 		membersWait := asked == present && tooManyWait(pages, answers.given, faulty)
 
@@ -85,7 +91,6 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 		}
 		answers.unconfirmed = users.HasUnconfirmed(pages, faulty)
 
-		refreshing := i.users.IsRefreshing()
 		votes := answers.given
 		if refreshing {
 			votes = countWitnesses(members, pages, errs, i.number())

@@ -51,6 +51,10 @@ type restriction struct {
 	Removed bool   `json:"removed,omitzero"`
 	Forgets int    `json:"forgets,omitzero"` // how many [[forget]] tables named it before its removal
 
+	// Missed is the members' entry if it differs, as when the files changed while this node was stopped.
+	// Nothing tells which of the two is newer, so both apply.
+	Missed *Rules `json:"missed,omitzero"`
+
 	disputed bool // the members' claims differed, so a liar may have shaped it
 }
 
@@ -174,6 +178,9 @@ func nextRoster(known map[string]*restriction, a *accounts, p *permissions) map[
 		}
 		entry := cmp.Or(p.users[name], last.Entry)
 		next[name] = &restriction{Limits: last.Limits, Entry: entry, Removed: true, Forgets: a.forgets[name]}
+		if p.users[name] == nil {
+			next[name].Missed = last.Missed
+		}
 	}
 	return next
 }
@@ -270,13 +277,18 @@ func (c Ceiling) Cap(rights Rights) Rights {
 	return Capped(func() (Rights, *Rules) { return rights, c() })
 }
 
-// Ceilings returns a Ceiling for each name that is, was or may have been in users.toml.
+// Ceilings returns the ceilings of each name that is, was or may have been in users.toml.
 func (s *Store) Ceilings(names ...string) (all []Ceiling) {
-	overdue := s.roster.gap() != noGap // first, since the fetch adds its users before it clears this
+	gap := s.roster.gap() // first, since the fetch adds its users before it ends the gap
+	overdue, refreshing := gap != noGap, gap == gapStopped
+
 	for _, spelled := range slices.Compact(names) {
 		name := Normal(spelled)
 		if overdue || s.Knows(name) || s.roster.all()[name] != nil {
 			all = append(all, func() *Rules { return s.ceiling(name) })
+		}
+		if refreshing || s.missed(name) != nil {
+			all = append(all, func() *Rules { return s.missed(name) })
 		}
 	}
 	return all
@@ -291,9 +303,19 @@ func (s *Store) ceiling(normalized string) *Rules {
 	return cmp.Or(r.Entry, s.permissions.Load().others)
 }
 
+// missed returns a removed user's second ceiling, or nil; see restriction.Missed.
+func (s *Store) missed(normalized string) *Rules {
+	if r := s.removed(normalized); r != nil {
+		return r.Missed
+	}
+	return nil
+}
+
 // ExplainCeiling corrects the answer to a question, if the rules of a removed user deny the action.
 func (s *Store) ExplainCeiling(q *Question, may bool, why string) (bool, string) {
-	if ceiling := s.ceiling(Normal(q.User)); may && ceiling != nil && !q.predict(ceiling).May {
+	name := Normal(q.User)
+	denies := func(ceiling *Rules) bool { return ceiling != nil && !q.predict(ceiling).May }
+	if may && (denies(s.ceiling(name)) || denies(s.missed(name))) {
 		return false, "the rules of the user that was removed from users.toml do not allow it; see `foxmq user forget`"
 	}
 	return may, why

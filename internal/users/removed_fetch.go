@@ -1,6 +1,7 @@
 package users
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -52,7 +53,9 @@ func (s *Store) RosterPage(after string) RosterPage {
 
 	size := 0
 	for _, name := range all.removed[first:] {
-		page.Users[name], _ = json.Marshal(all.byName[name]) // texts, numbers and booleans cannot fail
+		claim := *all.byName[name]
+		claim.Missed = nil                        // repeating the others' claim would be a second vote for it
+		page.Users[name], _ = json.Marshal(claim) // texts, numbers and booleans cannot fail
 		size += len(name) + len(page.Users[name])
 		if size >= rosterPageBytes {
 			page.Last = name
@@ -105,7 +108,7 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 }
 
 // FetchOverdueRoster keeps asking the members for users that a roster may lack although logins no
-// longer wait; see rosterGap. It returns true when it has added a user, and should then be called
+// longer wait; see rosterGap. It returns true when it has added a ceiling, and should then be called
 // again. It returns false when those members have answered or left, or when ctx ends.
 func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRosters) (found bool) {
 	ask := present
@@ -128,7 +131,7 @@ func (s *Store) FetchOverdueRoster(ctx context.Context, admitting, present AskRo
 	return false
 }
 
-// fetchUnknown asks once, and reports whether it has added a user. It ends the gap unless answers are overdue.
+// fetchUnknown asks once, and reports whether it has added a ceiling. It ends the gap unless answers are overdue.
 func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
 	fetched, overdue, done := fetchRoster(ctx, ask)
 	if !done {
@@ -143,7 +146,8 @@ func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
 		maps.DeleteFunc(fetched, isDisputed)
 	}
 
-	found = s.adoptUnknown(fetched)
+	missed := !overdue && s.IsRefreshing() && s.noteMissed(fetched)
+	found = s.adoptUnknown(fetched) || missed
 	if !overdue {
 		s.roster.setGap(noGap)
 	}
@@ -157,6 +161,40 @@ func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
 }
 
 func isDisputed(_ string, r *restriction) bool { return r.disputed }
+
+// noteMissed adds a second ceiling to the removed users for which the members have other rules, and
+// reports whether there are any. An entry in permissions.toml is newer than both.
+func (s *Store) noteMissed(fetched map[string]*restriction) (noted bool) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+
+	known := maps.Clone(s.roster.all())
+	for name, theirs := range fetched {
+		own := s.removed(name)
+		if own == nil || theirs.Entry == nil || theirs.Forgets < own.Forgets || s.permissions.Load().users[name] != nil {
+			continue
+		}
+		if sameRules(theirs.Entry, own.Entry) || sameRules(theirs.Entry, own.Missed) {
+			continue
+		}
+
+		changed := *own
+		changed.Missed = theirs.Entry
+		known[name] = &changed
+		noted = true
+	}
+
+	if noted {
+		s.roster.set(known)
+	}
+	return noted
+}
+
+func sameRules(a, b *Rules) bool {
+	first, _ := json.Marshal(a) // rules cannot fail
+	second, _ := json.Marshal(b)
+	return bytes.Equal(first, second)
+}
 
 // adoptUnknown adopts only the users that the roster lacks, since what this node has learnt meanwhile
 // is newer. It reports whether the roster has kept any of them.
@@ -210,10 +248,10 @@ func claimsIn(pages []RosterPage) map[string][]json.RawMessage {
 	return claims
 }
 
-// HasUnconfirmed reports whether the pages have a user that too few of them name.
+// HasUnconfirmed reports whether the pages have a user on whose rules too few of them agree.
 func HasUnconfirmed(pages []RosterPage, faulty int) bool {
 	for _, all := range claimsIn(pages) {
-		if len(all) <= faulty {
+		if len(all) <= faulty || agreedRestriction(all, faulty).disputed {
 			return true
 		}
 	}
@@ -292,7 +330,11 @@ func (s *Store) adopt(fetched map[string]*restriction) {
 
 	known := maps.Clone(s.roster.all())
 	for name, r := range fetched {
-		if !r.disputed || known[name] == nil {
+		own := known[name]
+		if own != nil {
+			r.Missed = own.Missed // no page has it
+		}
+		if own == nil || !r.disputed {
 			known[name] = r
 		}
 	}

@@ -3,8 +3,11 @@ package users
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -292,6 +295,67 @@ func TestARestartedNodeKeepsAskingWhileTooFewMembersAnswer(t *testing.T) {
 	})
 }
 
+func TestRulesThatChangedWhileANodeWasStoppedApplyBesideItsOwn(t *testing.T) {
+	const (
+		own    = `{"entry":{"rules":[{"filter":"other/#","publish":true}],"open":true},"removed":true}`
+		theirs = `{"entry":{"rules":[{"filter":"secret/#","publish":true}],"open":true},"removed":true}`
+	)
+	page := RosterPage{Users: map[string]json.RawMessage{"door": []byte(theirs)}}
+	members := answering(RosterPages{Pages: []RosterPage{page, page}, Faulty: 1, Enough: true})
+	allowed := func(ceilings []Ceiling) []string {
+		return slices.DeleteFunc([]string{"ok/a", "other/a", "secret/a"}, func(topic string) bool {
+			return slices.ContainsFunc(ceilings, func(c Ceiling) bool {
+				return c() != nil && !c().MayPublish("door", "c", topic, 1, false)
+			})
+		})
+	}
+
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, RosterFile), []byte(`{"door":`+own+`}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := startWithRoster(t, dir)
+	earlyLogin, claim := s.Ceilings("door"), s.RosterPage("").Users["door"]
+	if !s.FetchOverdueRoster(t.Context(), nil, members) {
+		t.Error("open connections are not checked again")
+	}
+
+	restarted := startWithRoster(t, dir)
+	for _, login := range [][]Ceiling{earlyLogin, s.Ceilings("door"), restarted.Ceilings("door")} {
+		if got := allowed(login); !slices.Equal(got, []string{"ok/a"}) {
+			t.Errorf("door may publish to %v, want only ok/a", got)
+		}
+	}
+	if now := s.RosterPage("").Users["door"]; string(now) != string(claim) {
+		t.Errorf("the node's vote is %s, want %s", now, claim)
+	}
+	if restarted.FetchOverdueRoster(t.Context(), nil, members) {
+		t.Error("the rules are found again")
+	}
+
+	backup, err := os.ReadFile(filepath.Join(dir, RosterFile))
+	empty := t.TempDir()
+	if err := errors.Join(err, RestoreRoster(empty, backup)); err != nil {
+		t.Fatal(err)
+	}
+	restored := startWithRoster(t, empty)
+	alike := restored.RosterPage("")
+	restored.CompleteRoster(t.Context(), nil, answering(RosterPages{Pages: []RosterPage{alike}, Enough: true}))
+	if got := allowed(restored.Ceilings("door")); !slices.Equal(got, []string{"ok/a"}) {
+		t.Errorf("after a restore, door may publish to %v", got)
+	}
+
+	entry := "default = 'allow'\n[[permissions.door.topic]]\nfilter = 'other/#'\n"
+	if err := os.WriteFile(filepath.Join(dir, "permissions"), []byte(entry), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s = startWithRoster(t, dir)
+	s.FetchOverdueRoster(t.Context(), nil, members)
+	if got := allowed(s.Ceilings("door")); !slices.Equal(got, []string{"ok/a", "secret/a"}) {
+		t.Errorf("with an entry in the file, door may publish to %v", got)
+	}
+}
+
 // One member has an older claim, and a liar makes up another.
 func TestALiarShapesNoCeilingOfANodeThatHasARoster(t *testing.T) {
 	claims := func(door string) RosterPage {
@@ -363,5 +427,16 @@ func TestANegativeLimitInABackupLiftsNone(t *testing.T) {
 	got := Limits{Connections: 2, PublishBytes: 4}.Within(startWithRoster(t, dir).RemovedLimits("ann"))
 	if want := (Limits{Connections: 2, PublishBytes: 3}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestAUserWithDifferingClaimsIsUnconfirmed(t *testing.T) {
+	narrow := RosterPage{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{}}`)}}
+	wide := RosterPage{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{"open":true}}`)}}
+	if !HasUnconfirmed([]RosterPage{narrow, wide}, 1) {
+		t.Error("the fetch would not wait for the deciding vote")
+	}
+	if HasUnconfirmed([]RosterPage{narrow, wide, narrow}, 1) {
+		t.Error("two equal claims of three are not enough")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -242,6 +243,37 @@ func TestANodeThatWasStoppedMeanwhileFetchesTheRulesOfRemovedUsers(t *testing.T)
 	c.Stop(3)
 	c.Restart(3)
 	expectDoorIsLimited(t, c, []int{3})
+}
+
+// Node 1 stands for a liar that repeats node 0's outdated rules.
+func TestARestartedNodeDoesNotVoteForItsOutdatedRulesOfRemovedUsers(t *testing.T) {
+	t.Parallel()
+	c, _ := startWithDoor(t, 4)
+	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
+	for _, n := range c.Nodes {
+		awaitSaid(n, "rules of removed users still limit")
+	}
+	for node := range c.Nodes {
+		c.Stop(node)
+	}
+
+	kit.Must(t, os.WriteFile(filepath.Join(c.Dir(), "permissions.toml"), []byte("default = 'allow'"), 0o600))
+	outdated := []byte(`{"door":{"entry":{"open":true},"removed":true}}`)
+	roster := func(node int) string { return filepath.Join(c.DataDir(node), users.RosterFile) }
+	kit.Must(t, os.WriteFile(roster(0), outdated, 0o600))
+	kit.Must(t, os.WriteFile(roster(1), outdated, 0o600))
+	others := []int{1, 2, 3}
+	c.Restart(others...)
+	for _, node := range others {
+		c.WaitReady(node)
+	}
+	c.Restart(0)
+
+	kit.Await(t, "the members' rules", func() bool {
+		stored, _ := os.ReadFile(roster(0)) // a failure shows as a time-out
+		return strings.Contains(string(stored), "vault/#")
+	})
+	expectDoorIsLimited(t, c, []int{0})
 }
 
 // One member's word is not enough, and the node's own answer must not count as a second.
