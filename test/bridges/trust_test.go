@@ -2,6 +2,7 @@ package bridges_test
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -129,9 +130,13 @@ func TestAReturningAdministratorSendsWhatOthersHaveKept(t *testing.T) {
 		})
 	}
 
+	// The node may rebuild its history from the others' events. A quick receiver would then get it all.
+	hook.Answer(func(remotes.Got) int { return http.StatusServiceUnavailable })
 	s.Restart(0)
-	arrives(t, hook, "a", "kept")
 	s.await("hook", "the loss to be recorded", func(b *bridge.Bridge) bool { return len(b.Skipped) > 0 })
+
+	hook.Answer(func(remotes.Got) int { return http.StatusOK })
+	arrives(t, hook, "a", "kept")
 }
 
 func TestARobotWithABridgeNeedsNoName(t *testing.T) {
