@@ -253,7 +253,8 @@ func TestDialUnderRestrictivePermissions(t *testing.T) {
 
 func TestADialledClientIsToldOfDenialsThatDevicesAreNot(t *testing.T) {
 	t.Parallel()
-	cluster := foxmqtest.Start(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}}), func(o *foxmq.Options) {
+	rights := grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}})
+	cluster := foxmqtest.Start(t, 1, rights, func(o *foxmq.Options) {
 		o.DeniedPublish = "drop"
 		o.DeniedSubscribe = "ignore"
 	})

@@ -171,7 +171,8 @@ func (s *Store) noteMissed(fetched map[string]*restriction) (noted bool) {
 	known := maps.Clone(s.roster.all())
 	for name, theirs := range fetched {
 		own := s.removed(name)
-		if own == nil || theirs.Entry == nil || theirs.Forgets < own.Forgets || s.permissions.Load().users[name] != nil {
+		inFile := s.permissions.Load().users[name] != nil
+		if own == nil || inFile || theirs.Entry == nil || theirs.Forgets < own.Forgets {
 			continue
 		}
 		if sameRules(theirs.Entry, own.Entry) || sameRules(theirs.Entry, own.Missed) {
