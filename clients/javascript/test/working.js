@@ -265,18 +265,18 @@ it('tells a handler that another worker has its job', async (t) => {
 
 it('does not start a job that has returned while another handler blocked', async (t) => {
   const client = await node.connect(t)
-  await (await client.work('stale', () => {}, { filter: 'stale' })).stop()
-  for (const text of range(2)) await client.publish('stale', text)
+  await (await client.work('unstarted', () => {}, { filter: 'unstarted' })).stop()
+  for (const text of range(2)) await client.publish('unstarted', text)
 
   const connected = []
-  const worker = await client.work('stale', () => {
+  const worker = await client.work('unstarted', () => {
     const { vitals } = worker.link.connection
     if (connected.push(vitals.alive) > 1) return
-    node.command('disconnect', 'stale', `--admin-addr=${node.admin}`)
+    node.command('disconnect', 'unstarted', `--admin-addr=${node.admin}`)
     while (vitals.alive) block(10)
-  }, { concurrency: 2, clientId: 'stale' })
+  }, { concurrency: 2, clientId: 'unstarted' })
 
-  await until(() => connected.length === 2)
+  await until(() => connected.length >= 2)
   assert.deepEqual(connected, [true, true])
 })
 
