@@ -51,11 +51,37 @@ type restriction struct {
 	Removed bool   `json:"removed,omitzero"`
 	Forgets int    `json:"forgets,omitzero"` // how many [[forget]] tables named it before its removal
 
-	// Missed is the members' entry if it differs, as when the files changed while this node was stopped.
+	// Missed is a second entry, if nodes differ because the files changed while some were stopped.
 	// Nothing tells which of the two is newer, so both apply.
 	Missed *Rules `json:"missed,omitzero"`
 
 	disputed bool // the members' claims differed, so a liar may have shaped it
+}
+
+// addEntry makes an entry apply too. If that is the third one, the restriction allows nothing, since
+// dropping any of them could widen rights.
+func (r *restriction) addEntry(entry *Rules) {
+	switch {
+	case sameRules(entry, r.Entry):
+	case r.Missed == nil && entry == nil:
+		r.Entry, r.Missed = nil, r.Entry // only Entry can stand for the default rules
+	case r.Missed == nil:
+		r.Missed = entry
+	case !sameRules(entry, r.Missed) && !sameRules(r.Missed, &Rules{}):
+		r.Missed = &Rules{}
+	}
+}
+
+func (r *restriction) addMissedOf(other *restriction) {
+	if other.Missed != nil {
+		r.addEntry(other.Missed)
+	}
+}
+
+func sameRules(a, b *Rules) bool {
+	first, _ := json.Marshal(a) // rules cannot fail
+	second, _ := json.Marshal(b)
+	return bytes.Equal(first, second)
 }
 
 func (r *Roster) all() map[string]*restriction {
@@ -279,15 +305,14 @@ func (c Ceiling) Cap(rights Rights) Rights {
 
 // Ceilings returns the ceilings of each name that is, was or may have been in users.toml.
 func (s *Store) Ceilings(names ...string) (all []Ceiling) {
-	gap := s.roster.gap() // first, since the fetch adds its users before it ends the gap
-	overdue, refreshing := gap != noGap, gap == gapStopped
+	overdue := s.roster.gap() != noGap // first, since the fetch adds its users before it ends the gap
 
 	for _, spelled := range slices.Compact(names) {
 		name := Normal(spelled)
 		if overdue || s.Knows(name) || s.roster.all()[name] != nil {
 			all = append(all, func() *Rules { return s.ceiling(name) })
 		}
-		if refreshing || s.missed(name) != nil {
+		if overdue || s.missed(name) != nil {
 			all = append(all, func() *Rules { return s.missed(name) })
 		}
 	}

@@ -1,8 +1,6 @@
 package users
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -24,6 +22,9 @@ type RosterPage struct {
 	Last  string                     `json:"last,omitempty"`  // the page's last name if more follow
 	Wiped bool                       `json:"wiped,omitempty"` // see Store.MarkWiped
 
+	// Missed has the users' restriction.Missed. It stands apart, so that restrictions can be compared as bytes.
+	Missed map[string]json.RawMessage `json:"missed,omitempty"`
+
 	// The node still waits for the members that admitted it. One that waits for the present members
 	// does not say so, or they could wait for each other.
 	Overdue bool `json:"overdue,omitempty"`
@@ -43,7 +44,12 @@ type AskRosters func(ctx context.Context, after string) RosterPages
 // RosterPage returns the first removed users whose names sort after the given one.
 func (s *Store) RosterPage(after string) RosterPage {
 	gap := s.roster.gap() // first, since a fetch adds its users before it ends the gap
-	page := RosterPage{Users: map[string]json.RawMessage{}, Wiped: gap == gapWiped, Overdue: gap == gapAdmitting}
+	page := RosterPage{
+		Users:   map[string]json.RawMessage{},
+		Missed:  map[string]json.RawMessage{},
+		Wiped:   gap == gapWiped,
+		Overdue: gap == gapAdmitting,
+	}
 
 	all := s.roster.users.Load()
 	first, found := slices.BinarySearch(all.removed, after)
@@ -53,10 +59,15 @@ func (s *Store) RosterPage(after string) RosterPage {
 
 	size := 0
 	for _, name := range all.removed[first:] {
+		// Encoding texts, numbers and booleans cannot fail.
 		claim := *all.byName[name]
-		claim.Missed = nil                        // repeating the others' claim would be a second vote for it
-		page.Users[name], _ = json.Marshal(claim) // texts, numbers and booleans cannot fail
-		size += len(name) + len(page.Users[name])
+		if claim.Missed != nil {
+			page.Missed[name], _ = json.Marshal(claim.Missed)
+			claim.Missed = nil
+		}
+		page.Users[name], _ = json.Marshal(claim)
+
+		size += len(name) + len(page.Users[name]) + len(page.Missed[name])
 		if size >= rosterPageBytes {
 			page.Last = name
 			break
@@ -162,8 +173,8 @@ func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
 
 func isDisputed(_ string, r *restriction) bool { return r.disputed }
 
-// noteMissed adds a second ceiling to the removed users for which the members have other rules, and
-// reports whether there are any. An entry in permissions.toml is newer than both.
+// noteMissed narrows the removed users for which the members have other rules or limits, and reports
+// whether there are any. An entry in permissions.toml is newer than the members' rules.
 func (s *Store) noteMissed(fetched map[string]*restriction) (noted bool) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -171,30 +182,26 @@ func (s *Store) noteMissed(fetched map[string]*restriction) (noted bool) {
 	known := maps.Clone(s.roster.all())
 	for name, theirs := range fetched {
 		own := s.removed(name)
-		inFile := s.permissions.Load().users[name] != nil
-		if own == nil || inFile || theirs.Entry == nil || theirs.Forgets < own.Forgets {
-			continue
-		}
-		if sameRules(theirs.Entry, own.Entry) || sameRules(theirs.Entry, own.Missed) {
+		if own == nil || theirs.Forgets < own.Forgets {
 			continue
 		}
 
-		changed := *own
-		changed.Missed = theirs.Entry
-		known[name] = &changed
-		noted = true
+		narrowed := *own
+		narrowed.Limits = own.Within(theirs.Limits)
+		if s.permissions.Load().users[name] == nil {
+			narrowed.addEntry(theirs.Entry)
+			narrowed.addMissedOf(theirs)
+		}
+		if narrowed != *own {
+			known[name] = &narrowed
+			noted = true
+		}
 	}
 
 	if noted {
 		s.roster.set(known)
 	}
 	return noted
-}
-
-func sameRules(a, b *Rules) bool {
-	first, _ := json.Marshal(a) // rules cannot fail
-	second, _ := json.Marshal(b)
-	return bytes.Equal(first, second)
 }
 
 // adoptUnknown adopts only the users that the roster lacks, since what this node has learnt meanwhile
@@ -238,91 +245,6 @@ func fetchRoster(ctx context.Context, ask AskRosters) (fetched map[string]*restr
 	return fetched, overdue, true
 }
 
-// claimsIn returns what the pages say of each user.
-func claimsIn(pages []RosterPage) map[string][]json.RawMessage {
-	claims := map[string][]json.RawMessage{}
-	for _, page := range pages {
-		for name, encoded := range page.Users {
-			claims[name] = append(claims[name], encoded)
-		}
-	}
-	return claims
-}
-
-// HasUnconfirmed reports whether the pages have a user on whose rules too few of them agree.
-func HasUnconfirmed(pages []RosterPage, faulty int) bool {
-	for _, all := range claimsIn(pages) {
-		if len(all) <= faulty || agreedRestriction(all, faulty).disputed {
-			return true
-		}
-	}
-	return false
-}
-
-// agreedUsers returns the users that at least one correct member has sent.
-func agreedUsers(pages []RosterPage, faulty int) map[string]*restriction {
-	agreed := map[string]*restriction{}
-	for name, all := range claimsIn(pages) {
-		if len(all) > faulty {
-			agreed[name] = agreedRestriction(all, faulty)
-		}
-	}
-	return agreed
-}
-
-// agreedRestriction returns a restriction that at least one correct member has sent. If the claims
-// differ too much to tell, as when a member has missed a change of the files, it allows nothing.
-func agreedRestriction(claims []json.RawMessage, faulty int) *restriction {
-	votes := map[string]int{}
-	disputed := &restriction{Entry: &Rules{}, disputed: true}
-
-	for _, encoded := range claims {
-		r := &restriction{}
-		if json.Unmarshal(encoded, r) != nil {
-			r.Entry = &Rules{} // a newer release's rules allow nothing
-		}
-
-		votes[string(encoded)]++
-		if votes[string(encoded)] > faulty {
-			return r
-		}
-		disputed.Limits = cmp.Or(disputed.Limits, r.Limits)
-		disputed.Forgets = max(disputed.Forgets, r.Forgets)
-	}
-	return disputed
-}
-
-// agreedEnd returns the name after which to ask next, or "" to end the fetch. Each step passes a
-// user of a correct member, so liars cannot make the fetch endless.
-func agreedEnd(pages []RosterPage, faulty int, after string, agreed map[string]*restriction) string {
-	var ends []string
-	for _, page := range pages {
-		if page.Last > after {
-			ends = append(ends, page.Last)
-		}
-	}
-	if len(ends) == 0 {
-		return ""
-	}
-
-	end := ""
-	if len(ends) > faulty {
-		slices.Sort(ends)
-		end = ends[faulty]
-	}
-
-	// Pages end at different names if the members' users differ. The names after the last agreed
-	// one may only lack the vote of a member whose page was full.
-	last := ""
-	for name := range agreed {
-		last = max(last, name)
-	}
-	if last > after && (end == "" || last < end) {
-		return last
-	}
-	return end
-}
-
 // adopt adds to the roster. The node's files come first, and then what the members agree on, since the
 // node's own entry may be from a backup.
 func (s *Store) adopt(fetched map[string]*restriction) {
@@ -333,7 +255,7 @@ func (s *Store) adopt(fetched map[string]*restriction) {
 	for name, r := range fetched {
 		own := known[name]
 		if own != nil {
-			r.Missed = own.Missed // no page has it
+			r.addMissedOf(own)
 		}
 		if own == nil || !r.disputed {
 			known[name] = r

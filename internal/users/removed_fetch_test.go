@@ -87,13 +87,7 @@ func fetchFrom(t *testing.T, rosters ...map[string]*restriction) *Store {
 	}
 
 	wiped := startWithRoster(t, t.TempDir())
-	wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) RosterPages {
-		var pages []RosterPage
-		for _, member := range members {
-			pages = append(pages, member.RosterPage(after))
-		}
-		return RosterPages{Pages: pages, Faulty: 1, Enough: true}
-	})
+	wiped.CompleteRoster(t.Context(), nil, asking(members...))
 	return wiped
 }
 
@@ -204,7 +198,7 @@ func TestOverdueRulesReachOpenLoginsAlsoAfterARestart(t *testing.T) {
 
 		s = startWithRoster(t, dir)
 		login := s.Ceilings("door")
-		if !s.AwaitRoster(t.Context()) || s.IsNewcomer() || len(login) != 1 || login[0]() != nil {
+		if !s.AwaitRoster(t.Context()) || s.IsNewcomer() || len(login) != 2 || login[0]() != nil {
 			t.Fatalf("newcomer: %v; ceilings: %d", s.IsNewcomer(), len(login))
 		}
 
@@ -242,7 +236,7 @@ func TestANodeKeepsAskingMembersThatWaitThemselves(t *testing.T) {
 		first := RosterPages{Pages: []RosterPage{ann}, Enough: true, Overdue: true}
 		s.CompleteRoster(t.Context(), nil, answering(first))
 		login := s.Ceilings("door")
-		if !s.AwaitRoster(t.Context()) || s.RosterPage("").Overdue || len(login) != 1 {
+		if !s.AwaitRoster(t.Context()) || s.RosterPage("").Overdue || len(login) != 2 {
 			t.Fatalf("the page: %+v; ceilings: %d", s.RosterPage(""), len(login))
 		}
 		if pace.Closed(startWithRoster(t, dir).roster.complete) {
@@ -302,13 +296,6 @@ func TestRulesThatChangedWhileANodeWasStoppedApplyBesideItsOwn(t *testing.T) {
 	)
 	page := RosterPage{Users: map[string]json.RawMessage{"door": []byte(theirs)}}
 	members := answering(RosterPages{Pages: []RosterPage{page, page}, Faulty: 1, Enough: true})
-	allowed := func(ceilings []Ceiling) []string {
-		return slices.DeleteFunc([]string{"ok/a", "other/a", "secret/a"}, func(topic string) bool {
-			return slices.ContainsFunc(ceilings, func(c Ceiling) bool {
-				return c() != nil && !c().MayPublish("door", "c", topic, 1, false)
-			})
-		})
-	}
 
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, RosterFile), []byte(`{"door":`+own+`}`), 0o600); err != nil {

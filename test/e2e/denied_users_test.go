@@ -245,9 +245,8 @@ func TestANodeThatWasStoppedMeanwhileFetchesTheRulesOfRemovedUsers(t *testing.T)
 	expectDoorIsLimited(t, c, []int{3})
 }
 
-// Node 1 stands for a liar that repeats node 0's outdated rules.
-func TestARestartedNodeDoesNotVoteForItsOutdatedRulesOfRemovedUsers(t *testing.T) {
-	t.Parallel()
+// stopWithOutdatedRosters returns four stopped nodes. The given ones missed door's rules before its removal.
+func stopWithOutdatedRosters(t *testing.T, outdated ...int) *cluster.Cluster {
 	c, _ := startWithDoor(t, 4)
 	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
 	for _, n := range c.Nodes {
@@ -258,10 +257,24 @@ func TestARestartedNodeDoesNotVoteForItsOutdatedRulesOfRemovedUsers(t *testing.T
 	}
 
 	kit.Must(t, os.WriteFile(filepath.Join(c.Dir(), "permissions.toml"), []byte("default = 'allow'"), 0o600))
-	outdated := []byte(`{"door":{"entry":{"open":true},"removed":true}}`)
-	roster := func(node int) string { return filepath.Join(c.DataDir(node), users.RosterFile) }
-	kit.Must(t, os.WriteFile(roster(0), outdated, 0o600))
-	kit.Must(t, os.WriteFile(roster(1), outdated, 0o600))
+	open := []byte(`{"door":{"entry":{"open":true},"removed":true}}`)
+	for _, node := range outdated {
+		kit.Must(t, os.WriteFile(filepath.Join(c.DataDir(node), users.RosterFile), open, 0o600))
+	}
+	return c
+}
+
+func awaitNewerRoster(t *testing.T, c *cluster.Cluster, node int) {
+	kit.Await(t, "the members' rules", func() bool {
+		stored, _ := os.ReadFile(filepath.Join(c.DataDir(node), users.RosterFile)) // a failure shows as a time-out
+		return strings.Contains(string(stored), "vault/#")
+	})
+}
+
+// Node 1 stands for a liar that repeats node 0's outdated rules.
+func TestARestartedNodeDoesNotVoteForItsOutdatedRulesOfRemovedUsers(t *testing.T) {
+	t.Parallel()
+	c := stopWithOutdatedRosters(t, 0, 1)
 	others := []int{1, 2, 3}
 	c.Restart(others...)
 	for _, node := range others {
@@ -269,11 +282,21 @@ func TestARestartedNodeDoesNotVoteForItsOutdatedRulesOfRemovedUsers(t *testing.T
 	}
 	c.Restart(0)
 
-	kit.Await(t, "the members' rules", func() bool {
-		stored, _ := os.ReadFile(roster(0)) // a failure shows as a time-out
-		return strings.Contains(string(stored), "vault/#")
-	})
+	awaitNewerRoster(t, c, 0)
 	expectDoorIsLimited(t, c, []int{0})
+}
+
+func TestAWipedNodeGetsTheRulesOfRemovedUsersThatTwoMembersMissed(t *testing.T) {
+	t.Parallel()
+	c := stopWithOutdatedRosters(t, 0, 1)
+	c.Restart(0, 1, 2, 3)
+	awaitNewerRoster(t, c, 0)
+	awaitNewerRoster(t, c, 1)
+
+	c.Stop(3)
+	c.Wipe(3)
+	c.Restart(3)
+	expectDoorIsLimited(t, c, []int{3})
 }
 
 // One member's word is not enough, and the node's own answer must not count as a second.

@@ -1,0 +1,120 @@
+package users
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+// allowed returns the topics, of three, to which door may publish.
+func allowed(ceilings []Ceiling) []string {
+	return slices.DeleteFunc([]string{"ok/a", "other/a", "secret/a"}, func(topic string) bool {
+		return slices.ContainsFunc(ceilings, func(c Ceiling) bool {
+			return c() != nil && !c().MayPublish("door", "c", topic, 1, false)
+		})
+	})
+}
+
+func expectDoorMay(t *testing.T, s *Store, want ...string) {
+	t.Helper()
+	if got := allowed(s.Ceilings("door")); !slices.Equal(got, want) {
+		t.Errorf("door may publish to %v, want %v", got, want)
+	}
+}
+
+func entryDenying(filter string) string {
+	return `{"rules":[{"filter":"` + filter + `","publish":true}],"open":true}`
+}
+
+// startWithDoor starts a node whose roster has these JSON fields for the removed user door.
+func startWithDoor(t *testing.T, fields, permissions string) *Store {
+	t.Helper()
+	dir := t.TempDir()
+	roster := `{"door":{` + fields + `,"removed":true}}`
+	for name, text := range map[string]string{RosterFile: roster, "permissions": permissions} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return startWithRoster(t, dir)
+}
+
+func startDenying(t *testing.T, filter string) *Store {
+	t.Helper()
+	return startWithDoor(t, `"entry":`+entryDenying(filter), "default = 'allow'")
+}
+
+// asking asks members of whom one may lie.
+func asking(members ...*Store) AskRosters {
+	return func(_ context.Context, after string) RosterPages {
+		var pages []RosterPage
+		for _, member := range members {
+			pages = append(pages, member.RosterPage(after))
+		}
+		return RosterPages{Pages: pages, Faulty: 1, Enough: true}
+	}
+}
+
+func TestAWipedNodeGetsAChangeThatHalfOfTheMembersMissed(t *testing.T) {
+	a, b := startDenying(t, "secret/#"), startDenying(t, "secret/#")
+	c, d := startDenying(t, "other/#"), startDenying(t, "other/#")
+	c.FetchOverdueRoster(t.Context(), nil, asking(d, a, b))
+	d.FetchOverdueRoster(t.Context(), nil, asking(c, a, b))
+
+	for _, members := range [][]*Store{{c, d}, {c, d, b}, {b, c, d}, {c, a, b}} {
+		dir := t.TempDir()
+		startWithRoster(t, dir).CompleteRoster(t.Context(), nil, asking(members...))
+		got := allowed(startWithRoster(t, dir).Ceilings("door"))
+		if !slices.Contains(got, "ok/a") || slices.Contains(got, "secret/a") {
+			t.Errorf("door may publish to %v", got)
+		}
+	}
+}
+
+func TestALiarCannotVoteTwiceForAnEntry(t *testing.T) {
+	lie := entryDenying("ok/#")
+	liar := RosterPage{
+		Users:  map[string]json.RawMessage{"door": []byte(`{"entry":` + lie + `,"removed":true}`)},
+		Missed: map[string]json.RawMessage{"door": []byte(lie)},
+	}
+	correct := startDenying(t, "secret/#").RosterPage("")
+
+	wiped := startWithRoster(t, t.TempDir())
+	pages := RosterPages{Pages: []RosterPage{liar, correct, correct}, Faulty: 1, Enough: true}
+	wiped.CompleteRoster(t.Context(), nil, answering(pages))
+	expectDoorMay(t, wiped, "ok/a", "other/a")
+}
+
+func TestAThirdEntryReplacesNoCeiling(t *testing.T) {
+	s := startWithDoor(t, `"entry":{"open":true},"missed":`+entryDenying("secret/#"), "default = 'allow'")
+	outdated := startDenying(t, "other/#")
+	s.FetchOverdueRoster(t.Context(), nil, asking(outdated, outdated))
+	expectDoorMay(t, s)
+}
+
+func TestAReturningNodeGetsTheMembersLimitsAndDefaultRules(t *testing.T) {
+	const permissions = "default = 'deny'"
+	s := startWithDoor(t, `"max-connections":9,"publish-rate":3,"entry":{"open":true}`, permissions)
+	member := startWithDoor(t, `"max-connections":2`, permissions)
+	if !s.FetchOverdueRoster(t.Context(), nil, asking(member, member)) {
+		t.Error("open connections are not checked again")
+	}
+
+	expectDoorMay(t, s)
+	if got, want := s.RemovedLimits("door"), (Limits{Connections: 2, PublishRate: 3}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestASecondEntryOfANewerReleaseAllowsNothing(t *testing.T) {
+	page := startDenying(t, "secret/#").RosterPage("")
+	page.Missed["door"] = []byte(`["unknown"]`)
+
+	wiped := startWithRoster(t, t.TempDir())
+	pages := RosterPages{Pages: []RosterPage{page, page}, Faulty: 1, Enough: true}
+	wiped.CompleteRoster(t.Context(), nil, answering(pages))
+	expectDoorMay(t, wiped)
+}
