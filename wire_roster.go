@@ -161,6 +161,7 @@ func (i *instance) askPages(ctx context.Context, members []int, after string) ([
 			page = users.RosterPage{Wiped: true} // whatever else it says, it cannot know
 		}
 		if err == nil {
+			page.Own = member == i.number()
 			pages[slot] = page
 		}
 

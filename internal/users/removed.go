@@ -58,23 +58,15 @@ type restriction struct {
 	disputed bool // the members' claims differed, so a liar may have shaped it
 }
 
-// addEntry makes an entry apply too. If that is the third one, the restriction allows nothing, since
-// dropping any of them could widen rights.
+// addEntry makes an entry apply too, unless it is nil. If it is the third one, the restriction allows
+// nothing, since dropping any of them could widen rights.
 func (r *restriction) addEntry(entry *Rules) {
 	switch {
-	case sameRules(entry, r.Entry):
-	case r.Missed == nil && entry == nil:
-		r.Entry, r.Missed = nil, r.Entry // only Entry can stand for the default rules
+	case entry == nil || sameRules(entry, r.Entry):
 	case r.Missed == nil:
 		r.Missed = entry
 	case !sameRules(entry, r.Missed) && !sameRules(r.Missed, &Rules{}):
 		r.Missed = &Rules{}
-	}
-}
-
-func (r *restriction) addMissedOf(other *restriction) {
-	if other.Missed != nil {
-		r.addEntry(other.Missed)
 	}
 }
 

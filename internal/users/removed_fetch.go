@@ -28,6 +28,8 @@ type RosterPage struct {
 	// The node still waits for the members that admitted it. One that waits for the present members
 	// does not say so, or they could wait for each other.
 	Overdue bool `json:"overdue,omitempty"`
+
+	Own bool `json:"-"` // the asking node has answered itself
 }
 
 // RosterPages are the members' results of Store.RosterPage.
@@ -173,8 +175,8 @@ func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
 
 func isDisputed(_ string, r *restriction) bool { return r.disputed }
 
-// noteMissed narrows the removed users for which the members have other rules or limits, and reports
-// whether there are any. An entry in permissions.toml is newer than the members' rules.
+// noteMissed adds a second ceiling to the removed users for which the members have other rules, and
+// reports whether there are any. An entry in permissions.toml is newer than both.
 func (s *Store) noteMissed(fetched map[string]*restriction) (noted bool) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -182,16 +184,14 @@ func (s *Store) noteMissed(fetched map[string]*restriction) (noted bool) {
 	known := maps.Clone(s.roster.all())
 	for name, theirs := range fetched {
 		own := s.removed(name)
-		if own == nil || theirs.Forgets < own.Forgets {
+		inFile := s.permissions.Load().users[name] != nil
+		if own == nil || inFile || theirs.Forgets < own.Forgets {
 			continue
 		}
 
 		narrowed := *own
-		narrowed.Limits = own.Within(theirs.Limits)
-		if s.permissions.Load().users[name] == nil {
-			narrowed.addEntry(theirs.Entry)
-			narrowed.addMissedOf(theirs)
-		}
+		narrowed.addEntry(theirs.Entry)
+		narrowed.addEntry(theirs.Missed)
 		if narrowed != *own {
 			known[name] = &narrowed
 			noted = true
@@ -255,7 +255,7 @@ func (s *Store) adopt(fetched map[string]*restriction) {
 	for name, r := range fetched {
 		own := known[name]
 		if own != nil {
-			r.addMissedOf(own)
+			r.addEntry(own.Missed)
 		}
 		if own == nil || !r.disputed {
 			known[name] = r

@@ -3,6 +3,7 @@ package users
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 )
 
@@ -83,18 +84,19 @@ func agreedEntries(pages []RosterPage, name string, faulty int) (agreed []*Rules
 	return agreed
 }
 
-// entries returns the different entries that a member applies to a user, in JSON.
-func (p RosterPage) entries(name string) []string {
-	claim := struct {
+// entries returns the different entries for which a page votes, in JSON. The node's own may be from a backup.
+func (p RosterPage) entries(name string) (all []string) {
+	var claim struct {
 		Entry json.RawMessage `json:"entry"`
-	}{Entry: json.RawMessage("null")}
-	if json.Unmarshal(p.Users[name], &claim) != nil {
+	}
+	if p.Own || json.Unmarshal(p.Users[name], &claim) != nil {
 		return nil
 	}
 
-	all := []string{string(claim.Entry)}
-	if missed := p.Missed[name]; missed != nil {
-		all = append(all, string(missed))
+	for _, entry := range []json.RawMessage{claim.Entry, p.Missed[name]} {
+		if entry != nil {
+			all = append(all, string(entry))
+		}
 	}
 	return slices.Compact(all)
 }
@@ -119,20 +121,31 @@ func agreedEnd(pages []RosterPage, faulty int, after string, agreed map[string]*
 		return ""
 	}
 
-	end := ""
-	if len(ends) > faulty {
-		slices.Sort(ends)
-		end = ends[faulty]
+	// Pages end at different names if the members' users differ. A name after the earliest end may only
+	// lack the vote of the member whose page was full. That end itself may be a lie.
+	slices.Sort(ends)
+	for earlier, end := range ends {
+		if last := lastUpTo(end, agreed); last > after {
+			return last
+		}
+		if earlier == faulty {
+			return end
+		}
 	}
 
-	// Pages end at different names if the members' users differ. The names after the last agreed
-	// one may only lack the vote of a member whose page was full.
-	last := ""
+	for _, name := range slices.Sorted(maps.Keys(agreed)) {
+		if name > after {
+			return name
+		}
+	}
+	return ""
+}
+
+func lastUpTo(end string, agreed map[string]*restriction) (last string) {
 	for name := range agreed {
-		last = max(last, name)
+		if name <= end {
+			last = max(last, name)
+		}
 	}
-	if last > after && (end == "" || last < end) {
-		return last
-	}
-	return end
+	return last
 }

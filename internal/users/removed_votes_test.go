@@ -3,6 +3,8 @@ package users
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -95,17 +97,50 @@ func TestAThirdEntryReplacesNoCeiling(t *testing.T) {
 	expectDoorMay(t, s)
 }
 
-func TestAReturningNodeGetsTheMembersLimitsAndDefaultRules(t *testing.T) {
-	const permissions = "default = 'deny'"
-	s := startWithDoor(t, `"max-connections":9,"publish-rate":3,"entry":{"open":true}`, permissions)
-	member := startWithDoor(t, `"max-connections":2`, permissions)
-	if !s.FetchOverdueRoster(t.Context(), nil, asking(member, member)) {
-		t.Error("open connections are not checked again")
-	}
+func TestARestoredNodeDoesNotVoteForItsBackupsEntry(t *testing.T) {
+	restored := startDenying(t, "other/#")
+	restored.roster.complete = make(chan struct{})
+	own, member := restored.RosterPage(""), startDenying(t, "secret/#").RosterPage("")
+	own.Own = true
 
-	expectDoorMay(t, s)
-	if got, want := s.RemovedLimits("door"), (Limits{Connections: 2, PublishRate: 3}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+	restored.CompleteRoster(t.Context(), nil, answering(RosterPages{Pages: []RosterPage{member, own}, Enough: true}))
+	expectDoorMay(t, restored, "ok/a", "other/a")
+}
+
+func TestAnOpenLoginObeysASecondEntryThatWasOverdue(t *testing.T) {
+	s := startWithRoster(t, t.TempDir())
+	s.CompleteRoster(t.Context(), nil, answering(RosterPages{Enough: true, Overdue: true}))
+	login := s.Ceilings("door")
+
+	member := startWithDoor(t, `"entry":`+entryDenying("other/#")+`,"missed":`+entryDenying("secret/#"), "")
+	s.FetchOverdueRoster(t.Context(), nil, asking(member, member))
+	if got := allowed(login); !slices.Equal(got, []string{"ok/a"}) {
+		t.Errorf("door may publish to %v, want only ok/a", got)
+	}
+}
+
+func TestALiarHidesNoUserBetweenTheEndsOfTwoPages(t *testing.T) {
+	const count = 1000
+	few, many := map[string]*restriction{}, map[string]*restriction{}
+	for i := range count {
+		name := fmt.Sprint("user-", i)
+		few[name], many[name], many[name+"-local"] = &restriction{}, &restriction{}, &restriction{}
+	}
+	far, near := startWithRoster(t, t.TempDir()), startWithRoster(t, t.TempDir())
+	far.adopt(few)
+	near.adopt(many)
+
+	for _, end := range []string{"", "a", "z"} {
+		wiped := startWithRoster(t, t.TempDir())
+		wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) RosterPages {
+			long := far.RosterPage(after)
+			last := slices.Max(append(slices.Collect(maps.Keys(long.Users)), ""))
+			lie := RosterPage{Users: map[string]json.RawMessage{last: long.Users[last]}, Last: end}
+			return RosterPages{Pages: []RosterPage{lie, long, near.RosterPage(after)}, Faulty: 1, Enough: true}
+		})
+		if got := len(wiped.roster.all()); got != count {
+			t.Errorf("if the liar ends at %q, the node has %d users, want %d", end, got, count)
+		}
 	}
 }
 
