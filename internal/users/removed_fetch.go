@@ -91,6 +91,9 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 		if !done {
 			return false
 		}
+		for _, r := range fetched {
+			r.Missed = nil // it would outlast the present members' answer, and this list may tolerate fewer liars
+		}
 		s.adopt(fetched) // at once, since other newcomers may need this node's answer
 		if overdue {
 			s.roster.setGap(gapAdmitting)

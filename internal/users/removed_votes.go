@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // These functions find what the members' pages of removed users agree on.
@@ -40,7 +42,7 @@ func agreedUsers(pages []RosterPage, faulty int) map[string]*restriction {
 
 		// The members that have missed a change can be enough to agree among themselves.
 		r := agreedRestriction(all, faulty)
-		for _, entry := range agreedEntries(pages, name, faulty) {
+		for _, entry := range agreedEntries(pages, name, r.Forgets, faulty) {
 			r.addEntry(entry)
 		}
 		agreed[name] = r
@@ -71,10 +73,10 @@ func agreedRestriction(claims []json.RawMessage, faulty int) *restriction {
 }
 
 // agreedEntries returns each entry that at least one correct member applies to a user.
-func agreedEntries(pages []RosterPage, name string, faulty int) (agreed []*Rules) {
+func agreedEntries(pages []RosterPage, name string, forgets, faulty int) (agreed []*Rules) {
 	votes := map[string]int{}
 	for _, page := range pages {
-		for _, encoded := range page.entries(name) {
+		for _, encoded := range page.entries(name, forgets) {
 			votes[encoded]++
 			if votes[encoded] == faulty+1 {
 				agreed = append(agreed, decodeEntry(encoded))
@@ -84,12 +86,14 @@ func agreedEntries(pages []RosterPage, name string, faulty int) (agreed []*Rules
 	return agreed
 }
 
-// entries returns the different entries for which a page votes, in JSON. The node's own may be from a backup.
-func (p RosterPage) entries(name string) (all []string) {
+// entries returns the different entries for which a page votes, in JSON. The node's own page has no
+// vote, since it may be from a backup. Nor has one from before the user was last forgotten.
+func (p RosterPage) entries(name string, forgets int) (all []string) {
 	var claim struct {
-		Entry json.RawMessage `json:"entry"`
+		Entry   json.RawMessage `json:"entry"`
+		Forgets int             `json:"forgets"`
 	}
-	if p.Own || json.Unmarshal(p.Users[name], &claim) != nil {
+	if p.Own || json.Unmarshal(p.Users[name], &claim) != nil || claim.Forgets < forgets {
 		return nil
 	}
 
@@ -121,31 +125,24 @@ func agreedEnd(pages []RosterPage, faulty int, after string, agreed map[string]*
 		return ""
 	}
 
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(agreed)), func(name string) bool { return name <= after })
+
 	// Pages end at different names if the members' users differ. A name after the earliest end may only
-	// lack the vote of the member whose page was full. That end itself may be a lie.
+	// lack the vote of the member whose page was full. But a liar could slow the fetch with that end,
+	// so a step passes at least an eighth of the names.
 	slices.Sort(ends)
 	for earlier, end := range ends {
-		if last := lastUpTo(end, agreed); last > after {
-			return last
-		}
-		if earlier == faulty {
+		passed := container.Count(names, func(name string) bool { return name <= end })
+		switch {
+		case passed > 0 && (earlier == faulty || 8*passed >= len(names)):
+			return names[passed-1]
+		case earlier == faulty:
 			return end
 		}
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(agreed)) {
-		if name > after {
-			return name
-		}
+	if len(names) == 0 {
+		return ""
 	}
-	return ""
-}
-
-func lastUpTo(end string, agreed map[string]*restriction) (last string) {
-	for name := range agreed {
-		if name <= end {
-			last = max(last, name)
-		}
-	}
-	return last
+	return names[len(names)/8]
 }

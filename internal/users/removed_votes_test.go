@@ -144,6 +144,47 @@ func TestALiarHidesNoUserBetweenTheEndsOfTwoPages(t *testing.T) {
 	}
 }
 
+func TestALiarCannotMakeAFetchTakeOneUserAtATime(t *testing.T) {
+	const count = 1000
+	removed := map[string]*restriction{}
+	for i := range count {
+		removed[fmt.Sprint("user-", i)] = &restriction{}
+	}
+	correct := startWithRoster(t, t.TempDir())
+	correct.adopt(removed)
+
+	wiped, rounds := startWithRoster(t, t.TempDir()), 0
+	wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) RosterPages {
+		rounds++
+		page := correct.RosterPage(after)
+		lie := RosterPage{Last: slices.Min(append(slices.Collect(maps.Keys(page.Users)), "z"))}
+		return RosterPages{Pages: []RosterPage{lie, page, page}, Faulty: 1, Enough: true}
+	})
+	if got := len(wiped.roster.all()); got != count || rounds > count/10 {
+		t.Errorf("the node has %d of %d users after %d rounds", got, count, rounds)
+	}
+}
+
+func TestThePresentMembersOutvoteALiarThatAdmittedANode(t *testing.T) {
+	correct, liar := startDenying(t, "secret/#"), startDenying(t, "#")
+	admitting := RosterPages{Pages: []RosterPage{correct.RosterPage(""), liar.RosterPage("")}, Enough: true}
+
+	s := startWithRoster(t, t.TempDir())
+	s.MarkNewcomer()
+	s.CompleteRoster(t.Context(), answering(admitting), asking(liar, correct, correct))
+	expectDoorMay(t, s, "ok/a", "other/a")
+}
+
+func TestAForgottenEntryDoesNotComeBack(t *testing.T) {
+	current := startDenying(t, "secret/#").RosterPage("")
+	current.Users["door"] = []byte(`{"entry":` + entryDenying("secret/#") + `,"removed":true,"forgets":1}`)
+	lagging := startDenying(t, "other/#").RosterPage("")
+
+	if r := agreedUsers([]RosterPage{current, lagging}, 0)["door"]; r.Missed != nil {
+		t.Error("the entry from before the user was forgotten applies too")
+	}
+}
+
 func TestASecondEntryOfANewerReleaseAllowsNothing(t *testing.T) {
 	page := startDenying(t, "secret/#").RosterPage("")
 	page.Missed["door"] = []byte(`["unknown"]`)
