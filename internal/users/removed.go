@@ -214,7 +214,7 @@ func (s *Store) checkRoom(a *accounts) error {
 	return nil
 }
 
-// saveRoster writes the roster to its file, if that differs.
+// saveRoster writes the roster to its file, if that differs. After a failure, Run tries again at each poll.
 func (s *Store) saveRoster() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -229,9 +229,11 @@ func (s *Store) saveRoster() {
 	if err == nil {
 		err = writeGap(s.rosterFile, gap)
 	}
-	if err != nil {
+
+	failedBefore := s.unsaved.Swap(err != nil)
+	if err != nil && !failedBefore {
 		s.log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
-			zap.Error(err), zap.String("hint", "free some disk space, and then reload users.toml"))
+			zap.Error(err), zap.String("hint", "free some disk space before you stop the node; it keeps trying"))
 	}
 }
 

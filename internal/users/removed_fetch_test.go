@@ -427,3 +427,23 @@ func TestAUserWithDifferingClaimsIsUnconfirmed(t *testing.T) {
 		t.Error("two equal claims of three are not enough")
 	}
 }
+
+func TestARosterThatCouldNotBeSavedIsSavedLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		s := startWithRoster(t, dir)
+		obstacle := filepath.Join(dir, RosterFile)
+		if err := os.Mkdir(obstacle, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		s.CompleteRoster(t.Context(), nil, asking(startDenying(t, "secret/#"), startDenying(t, "secret/#")))
+
+		go func() { _ = s.Run(t.Context(), func() {}) }() // it returns nil
+		time.Sleep(time.Minute)
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		expectDoorMay(t, startWithRoster(t, dir), "ok/a", "other/a")
+	})
+}

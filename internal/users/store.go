@@ -54,8 +54,9 @@ type Store struct {
 	watcher     *files.Watcher
 	files       []*files.ConfigFile // used by Run after Open
 	roster      *Roster
-	rosterFile  string     // "": the roster is not saved
-	changing    sync.Mutex // held to replace or save the roster
+	rosterFile  string      // "": the roster is not saved
+	changing    sync.Mutex  // held to replace or save the roster
+	unsaved     atomic.Bool // the last save of the roster failed
 }
 
 // Open reads the files. Errors about their content name the file and the line.
@@ -129,6 +130,8 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 			s.saveRoster()
 			s.logRemoved()
 			s.warn()
+		} else if s.unsaved.Load() {
+			s.saveRoster()
 		}
 	})
 	return nil
