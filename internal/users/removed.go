@@ -214,7 +214,7 @@ func (s *Store) checkRoom(a *accounts) error {
 	return nil
 }
 
-// saveRoster writes the roster to its file, if that differs. After a failure, Run tries again at each poll.
+// saveRoster writes the roster to its file, if that differs.
 func (s *Store) saveRoster() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -234,6 +234,13 @@ func (s *Store) saveRoster() {
 	if err != nil && !failedBefore {
 		s.log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
 			zap.Error(err), zap.String("hint", "free some disk space before you stop the node; it keeps trying"))
+	}
+}
+
+// saveRosterAgain repeats a save that has failed.
+func (s *Store) saveRosterAgain() {
+	if s.unsaved.Load() {
+		s.saveRoster()
 	}
 }
 

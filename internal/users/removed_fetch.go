@@ -91,9 +91,7 @@ func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRoster
 		if !done {
 			return false
 		}
-		for _, r := range fetched {
-			r.Missed = nil // it would outlast the present members' answer, and this list may tolerate fewer liars
-		}
+		dropMissed(fetched)
 		s.adopt(fetched) // at once, since other newcomers may need this node's answer
 		if overdue {
 			s.roster.setGap(gapAdmitting)
@@ -155,8 +153,11 @@ func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
 	}
 
 	// The admitting list may tolerate fewer liars than the cluster, so it is believed only once.
-	if overdue && s.roster.gap() == gapAdmitting {
-		return false
+	if s.roster.gap() == gapAdmitting {
+		if overdue {
+			return false
+		}
+		dropMissed(fetched)
 	}
 	if overdue || s.IsRefreshing() {
 		maps.DeleteFunc(fetched, isDisputed)
@@ -174,6 +175,14 @@ func (s *Store) fetchUnknown(ctx context.Context, ask AskRosters) (found bool) {
 		s.logRemoved()
 	}
 	return found
+}
+
+// dropMissed removes the second entries from the answer of the admitting members. These may tolerate
+// fewer liars than the present ones, and a second entry is never outvoted.
+func dropMissed(fetched map[string]*restriction) {
+	for _, r := range fetched {
+		r.Missed = nil
+	}
 }
 
 func isDisputed(_ string, r *restriction) bool { return r.disputed }

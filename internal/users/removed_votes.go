@@ -128,8 +128,9 @@ func agreedEnd(pages []RosterPage, faulty int, after string, agreed map[string]*
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(agreed)), func(name string) bool { return name <= after })
 
 	// Pages end at different names if the members' users differ. A name after the earliest end may only
-	// lack the vote of the member whose page was full. But a liar could slow the fetch with that end,
-	// so a step passes at least an eighth of the names.
+	// lack the vote of the member whose page was full. But liars could slow the fetch with early ends,
+	// so one that may be a lie must pass an eighth of the names. The price is that users can be missed
+	// if a correct member's page has hardly any agreed name.
 	slices.Sort(ends)
 	for earlier, end := range ends {
 		passed := container.Count(names, func(name string) bool { return name <= end })

@@ -173,6 +173,12 @@ func TestThePresentMembersOutvoteALiarThatAdmittedANode(t *testing.T) {
 	s.MarkNewcomer()
 	s.CompleteRoster(t.Context(), answering(admitting), asking(liar, correct, correct))
 	expectDoorMay(t, s, "ok/a", "other/a")
+
+	late := startWithRoster(t, t.TempDir())
+	late.MarkNewcomer()
+	late.CompleteRoster(t.Context(), answering(RosterPages{Enough: true, Overdue: true}), asking())
+	late.FetchOverdueRoster(t.Context(), answering(admitting), nil)
+	expectDoorMay(t, late, "ok/a", "other/a")
 }
 
 func TestAForgottenEntryDoesNotComeBack(t *testing.T) {

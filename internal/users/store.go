@@ -130,10 +130,11 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 			s.saveRoster()
 			s.logRemoved()
 			s.warn()
-		} else if s.unsaved.Load() {
-			s.saveRoster()
+		} else {
+			s.saveRosterAgain()
 		}
 	})
+	s.saveRosterAgain()
 	return nil
 }
 
