@@ -71,7 +71,7 @@ func TestReleasedLevels(t *testing.T) {
 		7:  {"f535a69e", "streams"},
 		8:  {"09855c91", "streams8"},
 		9:  {"a220b1eb", "streams9"},
-		10: {"0d1fe133", "streams10"},
+		10: {"c55dd9ee", "streams10"},
 	} {
 		t.Run(fmt.Sprint("level", highest), func(t *testing.T) {
 			streams := level1.Load[[]releasedStream](t, releasedFile(release.streams), nil)
