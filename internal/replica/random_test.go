@@ -371,4 +371,4 @@ func TestDigestTellsStatesApart(t *testing.T) {
 }
 
 // levels lists the machine levels, ascending.
-var levels = []int{level.First, level.Queues, level.Shares, level.Bounds, level.Checks, level.Reloads}
+var levels = []int{level.First, level.Queues, level.Shares, level.Bounds, level.Checks, level.Reloads, level.Upgrades}

@@ -6,14 +6,15 @@ package level
 // A check of the level names the feature that it enables, with one of the constants below. It says
 // Queues or Shares only if it means queues or shares.
 const (
-	First   = 1  // release 0.1.0
-	Queues  = 6  // release 0.2.0; $queue/ hands each job to one worker
-	Shares  = 7  // release 0.3.0; each user has a share of the state's limits
-	Bounds  = 8  // release 0.4.0; bounds on what one member can make the others do
-	Checks  = 9  // release 0.5.0; the state machine checks what a node hands in
-	Reloads = 10 // release 0.6.0; a loaded machine behaves like one that kept running
+	First    = 1  // release 0.1.0
+	Queues   = 6  // release 0.2.0; $queue/ hands each job to one worker
+	Shares   = 7  // release 0.3.0; each user has a share of the state's limits
+	Bounds   = 8  // release 0.4.0; bounds on what one member can make the others do
+	Checks   = 9  // release 0.5.0; the state machine checks what a node hands in
+	Reloads  = 10 // release 0.6.0; a loaded machine behaves like one that kept running
+	Upgrades = 11 // release 0.7.0; programs that were written for earlier releases keep working
 
-	Highest = Reloads // the highest level that this program supports
+	Highest = Upgrades // the highest level that this program supports
 )
 
 // The other features of level Queues.
