@@ -226,7 +226,8 @@ func (s *script) checkHistory() {
 	}
 
 	hook := remotes.Webhook(s.t)
-	s.request(0, http.MethodPut, "/v1/bridges/config", map[string]any{"toml": fmt.Sprintf(bridgeTOML, hook.Addr)})
+	config := map[string]any{"toml": fmt.Sprintf(bridgeTOML, hook.Addr), "remove": true}
+	s.request(0, http.MethodPut, "/v1/bridges/config", config)
 	s.request(0, http.MethodPut, "/v1/bridges/archive/resume", nil)
 	kit.Await(s.t, "the bridge's backlog", func() bool { return len(hook.Read()) >= bidCount-1 })
 	var sent []string

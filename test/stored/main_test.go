@@ -16,12 +16,13 @@ func TestMain(m *testing.M) {
 
 // release is a released program whose data is in testdata.
 type release struct {
-	number string
-	folder string // in testdata
-	level6 bool   // it has queues, users, bridges, a history and receipts
-	level7 bool   // it has quotas, conditions, claims, timers, and backups with the history
-	level8 bool   // it has followers, agreed limits, owned values and atomic publishes
-	level9 bool   // it has backlogs, unordered topics, trust.toml and foxmq setup
+	number  string
+	folder  string // in testdata
+	level6  bool   // it has queues, users, bridges, a history and receipts
+	level7  bool   // it has quotas, conditions, claims, timers, and backups with the history
+	level8  bool   // it has followers, agreed limits, owned values and atomic publishes
+	level9  bool   // it has backlogs, unordered topics, trust.toml and foxmq setup
+	level10 bool   // it has backlogs of keyed groups, stopping workers and clean bridges
 
 	// firstPort is the UDP port of the first member in the recorded address book; the others have
 	// the next ones. These ports are privileged, so that no other test takes them.
@@ -34,6 +35,10 @@ var releases = []release{
 	{number: "0.3.0", folder: "f535a69e", level6: true, level7: true, firstPort: 1019},
 	{number: "0.4.0", folder: "09855c91", level6: true, level7: true, level8: true, firstPort: 1007},
 	{number: "0.5.0", folder: "a220b1eb", level6: true, level7: true, level8: true, level9: true, firstPort: 1003},
+	{
+		number: "0.6.0", folder: "c55dd9ee", firstPort: 999,
+		level6: true, level7: true, level8: true, level9: true, level10: true,
+	},
 }
 
 // archive returns the path of one of the release's archives: alone, cluster or site.

@@ -81,6 +81,9 @@ func record(t *testing.T, r release, name string, members int) {
 	if r.level9 {
 		s.goOnLevel9()
 	}
+	if r.level10 {
+		s.goOnLevel10()
+	}
 	if len(followers) > 0 {
 		s.goOnFollower()
 	}
@@ -116,10 +119,15 @@ func (s *script) startRelease() {
 	if s.level8 {
 		flags = []string{"--limits", changedLimit}
 	}
+	if s.level10 {
+		s.prepareLevel10()
+	}
 	s.start(flags...)
 	s.waitReady()
 
 	switch {
+	case s.level10:
+		s.awaitLevel(10)
 	case s.level9:
 		s.awaitLevel(9)
 	case s.level8:

@@ -139,6 +139,9 @@ func (s *script) begin() {
 	if s.level9 {
 		s.beginLevel9()
 	}
+	if s.level10 {
+		s.beginLevel10()
+	}
 }
 
 // goOn makes what stands in the log behind the checkpoint. It must be quick: a second later there

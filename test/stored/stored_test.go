@@ -120,6 +120,9 @@ func (s *script) check(reported report) {
 		if s.level9 {
 			s.checkLevel9()
 		}
+		if s.level10 {
+			s.checkLevel10()
+		}
 		s.checkLevel6()
 	} else {
 		for i, n := range s.nodes {
