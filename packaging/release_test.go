@@ -23,6 +23,7 @@ var earlierPackages = []string{
 	"0.0.0+1869.f535a69e", "0.3.0",
 	"0.4.0+2265.09855c91d83e", "0.4.0",
 	"0.5.0+2881.a220b1eb9843", "0.5.0",
+	"0.6.0+3288.c55dd9eecd10", "0.6.0",
 }
 
 func TestRelease(t *testing.T) {

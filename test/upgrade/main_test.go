@@ -45,7 +45,8 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 		"0.2.0": {level: 6, refusal: "this foxmq speaks up to 6; use a newer one"},
 		"0.3.0": {level: 7, refusal: "this foxmq supports levels up to 7; use a newer one"},
 		"0.4.0": {level: 8, refusal: "this foxmq supports levels up to 8; use a newer one"},
-		"0.5.0": {level: 9, refusal: "this foxmq supports levels up to 9; use a newer one", latest: true},
+		"0.5.0": {level: 9, refusal: "this foxmq supports levels up to 9; use a newer one"},
+		"0.6.0": {level: 10, refusal: "this foxmq supports levels up to 10; use a newer one", latest: true},
 	} {
 		t.Run(number, func(t *testing.T) {
 			if r.level > level.First && !r.latest && !thorough() {
