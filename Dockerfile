@@ -1,7 +1,7 @@
 # Any image with the go command will do. It needs no shell.
 ARG GO_IMAGE=golang:1.26
 # `make manifest` sets this to the release's number.
-ARG VERSION=0.6.0
+ARG VERSION=0.7.0
 
 FROM $GO_IMAGE AS build
 ARG VERSION

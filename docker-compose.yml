@@ -19,7 +19,7 @@ version: "2.4"
 
 # With the release's number, which `make manifest` sets, an image of an earlier release is never mistaken for this one.
 x-image: &image
-  image: foxmq:0.6.0
+  image: foxmq:0.7.0
   pull_policy: never
 
 services:

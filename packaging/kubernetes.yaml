@@ -54,7 +54,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: "foxmq"
-  labels: {app.kubernetes.io/name: "foxmq", app.kubernetes.io/version: "0.6.0"}
+  labels: {app.kubernetes.io/name: "foxmq", app.kubernetes.io/version: "0.7.0"}
 spec:
   replicas: 4
   serviceName: foxmq-nodes

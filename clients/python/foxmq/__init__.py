@@ -10,7 +10,7 @@ from ._errors import ClaimLost, Closed, Conflict, Denied, Error, NoReply, Refuse
 from ._message import Job, Message, Payload, Will
 from ._transaction import Values, Writes
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 __all__ = [
     "Claim", "ClaimLost", "Client", "Closed", "Conflict", "Denied", "Error", "Job", "Message", "NoReply", "Owned", "Payload", "Pending",
