@@ -17,14 +17,14 @@ type runningClock struct {
 // needsClock reports whether anything waits for the running clock. It must be cheap, because it is
 // called for every transaction.
 func (m *Machine) needsClock() bool {
-	return !m.once.Empty() || m.timers.NeedsClock() || m.claims.NeedsClock() || len(m.work.resting) > 0 ||
+	return !m.once.Empty() || m.timers.NeedsClock() || m.claims.NeedsClock() || m.work.needsClock() ||
 		m.ReviewsSessions()
 }
 
 // Beat returns the time, in ns after Time, within which the running clock expects the next
 // transaction, and the member that should submit it. Ok is false if nothing waits for that clock.
 func (m *Machine) Beat() (beat int64, node int, ok bool) {
-	next := min(m.once.Due(), m.timers.Due(), m.claims.Due(), m.work.nextWake(), m.trust.review.due())
+	next := min(m.once.Due(), m.timers.Due(), m.claims.Due(), m.work.nextDue(), m.trust.review.due())
 	left := max(0, next-m.step.Running)
 	return step.Beat(left), m.running.submitter, m.needsClock()
 }

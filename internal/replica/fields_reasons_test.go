@@ -64,7 +64,7 @@ var mayDiffer = because(map[string]string{
 
 	"a position in a list whose items are compared in any order": `
 		container.HeapPlace.HeapIndex replica.job.heapIndex replica.jobExpiry.heapIndex replica.retry.heapIndex
-		replica.keptJob.heapIndex replica.worker.heapIndex replica.workQueue.heapIndex
+		replica.keptJob.heapIndex replica.blame.heapIndex replica.worker.heapIndex replica.workQueue.heapIndex
 		replica.checkedWill.next .prev timers.Alarm.heapIndex topic.subscribers.index`,
 	"it only decides when empty blocks are freed; but see hasOldReplayPrice": `
 		replica.queue.emptied`,

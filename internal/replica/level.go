@@ -32,6 +32,9 @@ func (m *Machine) raise(to uint64) {
 	if m.step.Level < level.Authors && to >= level.Authors {
 		m.startAuthors()
 	}
+	if m.step.Level < level.ShortIsolation && to >= level.ShortIsolation {
+		m.work.shortenIsolations()
+	}
 
 	countsMore := m.step.Level < level.SpareMemory && to >= level.SpareMemory
 	m.step.Level = to

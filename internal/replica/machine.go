@@ -226,6 +226,9 @@ func (m *Machine) runDue(res *effect.Result) {
 	if len(m.work.resting) > 0 {
 		m.endRests()
 	}
+	if len(m.work.isolations) > 0 {
+		m.work.endIsolations()
+	}
 	if m.switching() {
 		m.switchList(res)
 	}

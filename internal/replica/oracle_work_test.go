@@ -31,6 +31,9 @@ type slowWork struct {
 	spared   int  // how often a worker was passed over so that it runs empty
 	gaveUp   int  // how often an isolated job has stopped waiting for that
 
+	shortens bool // isolation is only for the last attempt, and ends
+	lapsed   int  // how often it has ended
+
 	separated int // how often an isolated job was taken from the others for its last attempt
 }
 
@@ -56,6 +59,9 @@ type slowJob struct {
 	rested        bool
 	keptFor       *slowClient // matters only while it rests
 	isolated      bool
+	blamed        bool
+	pardons       int
+	aloneUntil    int64 // on the running clock; matters only while it is isolated
 	serial        uint64
 }
 
@@ -199,6 +205,7 @@ func (o *slowWork) finish(j *slowJob) { o.forget(func(other *slowJob) bool { ret
 func (o *slowWork) giveBack(j *slowJob, why command.Failure) {
 	worker := j.holder.id
 	j.holder = nil
+	defer o.renewIsolation(j)
 	if o.expired(j) {
 		o.lose("message_expired", func(other *slowJob) bool { return other == j })
 		return
@@ -232,6 +239,7 @@ func (o *slowWork) rest(j *slowJob, seconds, longest uint32) {
 	j.wakes = o.running + int64(min(seconds, longest))*second
 	j.rested = true
 	j.keptFor = nil
+	o.renewIsolation(j)
 	o.rests++
 }
 
@@ -240,11 +248,40 @@ func (o *slowWork) resting(j *slowJob) bool { return j.wakes > o.running }
 // run advances the running clock after a pause. A pause beyond the beat and its slack is a stall.
 func (o *slowWork) run(seconds int64) {
 	passed := seconds * second
-	for _, j := range where(o.jobs, o.resting) {
-		left := j.wakes - o.running
-		passed = min(passed, min(left, max(left/16, second/10))+3*second/10)
+	resting := where(o.jobs, o.resting)
+	isolated := where(o.jobs, func(j *slowJob) bool { return j.isolated && o.shortens })
+	beat := func(left int64) { passed = min(passed, min(left, max(left/16, second/10))+3*second/10) }
+	for _, j := range resting {
+		beat(j.wakes - o.running)
+	}
+	for _, j := range isolated {
+		beat(j.aloneUntil - o.running)
 	}
 	o.running += passed
+
+	for _, j := range resting {
+		o.renewIsolation(j)
+	}
+	for _, j := range isolated {
+		if j.aloneUntil <= o.running {
+			j.isolated = false
+			o.lapsed++
+		}
+	}
+}
+
+func (o *slowWork) deservesIsolation(j *slowJob) bool {
+	return j.blamed && j.failures+1 >= o.queues[j.lane].Attempts && j.pardons < 3
+}
+
+// renewIsolation is called when a job begins to wait, rest or run.
+func (o *slowWork) renewIsolation(j *slowJob) {
+	if !o.shortens {
+		return
+	}
+	if j.isolated = !o.resting(j) && o.deservesIsolation(j); j.isolated {
+		j.aloneUntil = o.running + []int64{5, 120, 3600}[j.pardons]*second
+	}
 }
 
 func (o *slowWork) purge(lane string) {
@@ -291,6 +328,12 @@ func (o *slowWork) steer(c *slowClient, lane, filter string, rejoin bool) {
 	}
 }
 
+func (o *slowWork) pardon(j *slowJob) {
+	if o.deservesIsolation(j) {
+		j.pardons++
+	}
+}
+
 // disconnect counts a failure for the first job of each lane, if its number is below blamed.
 func (o *slowWork) disconnect(c *slowClient, blamed uint64, interrupted bool) {
 	seen := map[string]bool{}
@@ -301,16 +344,22 @@ func (o *slowWork) disconnect(c *slowClient, blamed uint64, interrupted bool) {
 		if first && j.number < blamed {
 			asks := func(m *slowMember) bool { return m.client == c && m.lane == j.lane && m.Details }
 			beside := func(other *slowJob) bool { return other != j && other.lane == j.lane }
-			wouldDie := j.isolated && j.failures+1 >= o.queues[j.lane].Attempts
+			wouldDie := j.isolated && j.failures+1 >= o.queues[j.lane].Attempts || o.deservesIsolation(j)
 			if wouldDie && slices.ContainsFunc(o.members, asks) && slices.ContainsFunc(o.held(c), beside) {
+				o.pardon(j)
 				o.giveBack(j, 0)
 				o.separated++
 				continue
 			}
 
-			j.isolated = j.isolated || o.isolates && j.lane == queueOf(j.lane) && slices.ContainsFunc(o.members, asks)
+			if o.isolates && j.lane == queueOf(j.lane) && slices.ContainsFunc(o.members, asks) {
+				j.isolated, j.blamed = true, o.shortens
+			}
 			o.giveBack(j, command.JobDisconnected)
 		} else {
+			if j.number < blamed {
+				o.pardon(j)
+			}
 			o.giveBack(j, 0)
 		}
 
@@ -318,6 +367,7 @@ func (o *slowWork) disconnect(c *slowClient, blamed uint64, interrupted bool) {
 		if interrupted && slices.ContainsFunc(o.members, keeps) {
 			j.rejecters, j.rested = before.rejecters, before.rested
 			j.keptFor, j.wakes = c, o.running+30*second
+			o.renewIsolation(j)
 		}
 	}
 	if c.conn = 0; !c.lasting {
@@ -427,6 +477,7 @@ func (o *slowWork) assign() (lines []string) {
 			o.lineUp(m)
 			j.holder, j.number = m.client, m.client.next
 			m.client.next++
+			o.renewIsolation(j)
 			lines = append(lines, fmt.Sprintln(m.client.id, j.number, j.payload))
 			if m.Details {
 				lines = append(lines, fmt.Sprintln(j.failures+1, j.why))

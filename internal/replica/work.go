@@ -31,6 +31,8 @@ type work struct {
 	expiring container.Heap[*jobExpiry]       // expiry times of the waiting and resting jobs
 	resting  container.Heap[*retry]           // the resting jobs, by the end of their rest
 
+	isolations container.Heap[*blame] // of the isolated jobs, by their end
+
 	idleBeats beats // of idle
 
 	filterChanges uint64 // see Machine.StreamConsumerChanges
@@ -237,3 +239,9 @@ func (m *Machine) expireWork() {
 		m.removeQueue(w.idle[0], loss.QueueExpired)
 	}
 }
+
+// needsClock reports whether a job waits for the running clock.
+func (all *work) needsClock() bool { return len(all.resting)+len(all.isolations) > 0 }
+
+// nextDue returns when the first rest or isolation ends, on the running clock, or step.NoDeadline.
+func (all *work) nextDue() int64 { return min(all.nextWake(), all.nextIsolationEnd()) }

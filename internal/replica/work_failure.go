@@ -85,12 +85,17 @@ func (m *Machine) failOldestJobs(s *session, unsent uint64, isBack bool) {
 	blamed := map[*lane]bool{}
 	for _, number := range slices.Sorted(maps.Keys(s.work.jobs)) {
 		j := s.work.jobs[number]
-		if number >= unsent || blamed[j.lane] {
+		if number >= unsent {
+			continue
+		}
+		if blamed[j.lane] {
+			j.pardon() // it may be the cause, and must wait longer for an empty worker
 			continue
 		}
 
 		blamed[j.lane] = true
 		if j.needsRunAlone() {
+			j.pardon()
 			m.requeue(j)
 			continue
 		}

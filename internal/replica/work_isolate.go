@@ -8,10 +8,10 @@ import (
 // A crash counts against the worker's oldest job, although any of its jobs may be the cause. If they
 // ran together again, the same job would be blamed until it is a dead letter. So from
 // level.IsolatedJobs on, a blamed job is isolated: it goes to a worker that holds nothing from its
-// queue, and that worker gets nothing more until the job ends.
+// queue, and that worker gets nothing more meanwhile. At first that lasted until the job ended;
+// work_blame.go says when and for how long it does from level.ShortIsolation on.
 //
-// This concerns only workers that ask for the details of jobs. Others may acknowledge in batches,
-// and would wait for ever for a second job.
+// This concerns only workers that ask for the details of jobs.
 //
 // The worker that is to run empty may hang. Emptying a second one could stop the whole queue, so in
 // the end the job goes to a busy worker. As that worker's last job, it is blamed only once it is alone.
@@ -36,18 +36,23 @@ func (all *work) isolate(j *job) {
 		return
 	}
 
-	s.work.countLoad(j, -1)
-	j.isolated = true
-	s.work.countLoad(j, 1)
+	switch {
+	case all.step.Level < level.ShortIsolation:
+		s.work.countLoad(j, -1)
+		j.isolated = true
+		s.work.countLoad(j, 1)
+	case j.blame == nil:
+		j.blame = &blame{job: j}
+	}
 }
 
-// needsRunAlone reports whether a crash would make an isolated job a dead letter, although its worker
+// needsRunAlone reports whether a crash would make a blamed job a dead letter, although its worker
 // holds other jobs of the queue. The job is then neither blamed nor kept.
 func (j *job) needsRunAlone() bool {
 	l, s := j.lane, j.holder
 	w := l.workers[s]
-	lastAttempt := j.failures+1 >= l.queue.Attempts
-	return j.isolated && lastAttempt && w != nil && w.details && s.work.load[l].jobs > 1
+	isProtected := j.isolated && j.isOnLastAttempt() || j.deservesIsolation()
+	return isProtected && w != nil && w.details && s.work.load[l].jobs > 1
 }
 
 // assignIsolated gives the isolated jobs of a lane to its free workers. They go before all others,

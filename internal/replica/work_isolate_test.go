@@ -253,8 +253,8 @@ func TestKeptJobsReturnTogetherWithAnIsolatedOne(t *testing.T) {
 }
 
 func TestAWorkerThatRestartsWithItsIDKillsNoGoodJob(t *testing.T) {
-	for _, attempts := range []uint32{2, 3, 5} {
-		w := newCrashWorkshop(t, level.IsolatedJobs, 1, 0)
+	for i, attempts := range []uint32{2, 3, 5, 2, 3, 5} {
+		w := newCrashWorkshop(t, []int{level.IsolatedJobs, level.ShortIsolation}[i/3], 1, 0)
 		w.do(&command.SetQueue{Name: "q", Settings: command.QueueSettings{Attempts: attempts}})
 		for _, name := range []string{"good", "good", "bad"} {
 			w.do(&command.Publish{Connection: 1, Message: command.Message{Topic: "t", QoS: 1, Payload: []byte(name)}})
@@ -365,9 +365,14 @@ func (d *workDraw) neverEmpty(c *slowClient) command.Command {
 }
 
 func TestIsolatedJobsAgainstTheOracle(t *testing.T) {
-	spared, gaveUp, separated := 0, 0, 0
-	for seed := range uint64(18) {
-		d := newWorkDraw(t, seed, level.IsolatedJobs)
+	spared, gaveUp, separated, lapsed := 0, 0, 0, 0
+	for run := range uint64(30) {
+		seed, at := run, level.IsolatedJobs
+		if run >= 18 {
+			seed, at = run-18, level.ShortIsolation
+		}
+
+		d := newWorkDraw(t, seed, at)
 		d.m.every = 5 + seed%7
 		draw := d.crashProne
 		if seed >= 12 {
@@ -376,14 +381,18 @@ func TestIsolatedJobsAgainstTheOracle(t *testing.T) {
 
 		for step := range 300 {
 			if got, want := d.step(draw); !slices.Equal(got, want) {
-				t.Fatalf("seed %d, step %d: got %q, want %q", seed, step, got, want)
+				t.Fatalf("level %d, seed %d, step %d: got %q, want %q", at, seed, step, got, want)
 			}
 		}
 		spared += d.spared
 		gaveUp += d.gaveUp
 		separated += d.separated
+		lapsed += d.lapsed
 	}
 
+	if lapsed == 0 {
+		t.Error("no isolation has ended by its time")
+	}
 	if separated == 0 {
 		t.Error("no job was taken from the others for its last attempt")
 	}

@@ -24,7 +24,8 @@ type job struct {
 	failures   uint32
 	room       room
 	deadReason command.Failure // the last failure of a dead letter, from level.JobDetails on
-	isolated   bool            // it was blamed for a crash; see work_isolate.go
+	isolated   bool            // it has to run alone; see work_isolate.go
+	blame      *blame          // nil unless it was blamed for a crash; always nil below level.ShortIsolation
 	retry      *retry          // nil unless it has rejecters or is kept; always nil below level.RestingJobs
 	expiry     *jobExpiry      // nil if the message does not expire
 	holder     *session        // the session that the job is assigned to; nil while the job waits
@@ -36,6 +37,11 @@ const jobOverhead = 160
 
 // Before implements container.Item. A job that is requeued goes before newer ones.
 func (j *job) Before(other *job) bool { return j.serial < other.serial }
+
+// precedes is Before for the jobs of all queues.
+func (j *job) precedes(other *job) bool {
+	return cmp.Or(cmp.Compare(j.serial, other.serial), strings.Compare(j.lane.name, other.lane.name)) < 0
+}
 
 func (j *job) expired(now int64) bool { return j.expiry != nil && j.expiry.at <= now }
 
@@ -246,6 +252,7 @@ func (all *work) giveJob(j *job, s *session, number uint64) {
 // detachJob removes a job from the waiting or resting jobs, or from the session that has it.
 func (all *work) detachJob(j *job) {
 	all.step.Meter.Count(1, limit.JobPrice)
+	all.endIsolation(j)
 
 	s, l := j.holder, j.lane
 	if s == nil {
@@ -280,6 +287,7 @@ func (m *Machine) requeue(j *job) {
 	}
 	m.work.detachJob(j)
 	m.work.queueJob(j)
+	m.work.beginIsolation(j)
 }
 
 func (m *Machine) acknowledgeJobs(s *session, a *command.Ack) {
@@ -355,6 +363,8 @@ func (all *work) assign(j *job, w *worker, res *effect.Result) {
 	all.detachJob(j)
 	all.moveToBack(w)
 	all.giveJob(j, s, all.waiting.takeNumbers(s, 1))
+	all.beginIsolation(j)
+
 	p := pending{
 		body:   j.body,
 		via:    w.via(""),

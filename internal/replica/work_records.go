@@ -151,6 +151,7 @@ func (l *loader) worker() record.Record {
 
 // The flags of a job's record. They share a byte with job.deadReason.
 const (
+	jobBlamed   = 1 << 4
 	jobIsolated = 1 << 5
 	jobKept     = 1 << 6
 	jobReserved = 1 << 7 // the job is in the reserve
@@ -173,15 +174,37 @@ func (j *job) AppendValue(dst []byte) []byte {
 	flags := byte(j.deadReason) |
 		codec.Bit(j.room == inReserve, jobReserved) |
 		codec.Bit(j.isKept(), jobKept) |
-		codec.Bit(j.isolated, jobIsolated)
+		codec.Bit(j.isolated, jobIsolated) |
+		codec.Bit(j.blame != nil, jobBlamed)
 	if flags != 0 || j.retry != nil { // a leading 0 marks these fields, since createdAt is never 0
 		dst = append(dst, 0, flags)
+		dst = j.blame.append(dst)
 		dst = j.retry.append(dst)
 	}
 	if j.holder != nil {
 		dst = codec.AppendNumbers(dst, j.holder.createdAt, j.number)
 	}
 	return dst
+}
+
+// append appends nothing if b is nil.
+func (b *blame) append(dst []byte) []byte {
+	if b == nil {
+		return dst
+	}
+	return codec.AppendNumbers(dst, uint64(b.pardons), uint64(b.until))
+}
+
+func (l *loader) blame(j *job) *blame {
+	l.Require(level.ShortIsolation)
+
+	b := &blame{job: j}
+	b.pardons = uint8(l.Count(uint64(len(isolationSeconds))))
+	b.until = l.Time()
+
+	l.Check(j.lane == &j.lane.queue.live, "a dead letter is blamed")
+	l.Check(j.isolated == (b.until > 0), "a job's isolation does not agree with its end")
+	return b
 }
 
 // append appends the number of rejecters, which is 0 if r is nil, and then the fields.
@@ -220,7 +243,13 @@ func (l *loader) jobExtras(j *job) {
 		l.Check(j.lane == &j.lane.queue.live, "a dead letter is isolated")
 	}
 
-	j.deadReason = command.Failure(flags &^ (jobReserved | jobKept | jobIsolated))
+	if flags&jobBlamed != 0 {
+		j.blame = l.blame(j)
+	} else {
+		l.Check(!j.isolated || l.machine.step.Level < level.ShortIsolation, "a job is isolated without an end")
+	}
+
+	j.deadReason = command.Failure(flags &^ (jobReserved | jobKept | jobIsolated | jobBlamed))
 	l.Check(j.deadReason < command.FailureEnd, "a dead letter has an unknown reason")
 	l.Check(j.deadReason == 0 || j.lane == &j.lane.queue.dead, "a job that is no dead letter has the reason of one")
 
@@ -260,6 +289,8 @@ func (l *loader) job() record.Record {
 	j := &job{lane: in, serial: serial, body: b, failures: l.Uint32()}
 	l.jobExtras(j)
 
+	endsIsolation := j.isolated && j.blame != nil
+	l.Check(!endsIsolation || !j.rests(), "a resting job is isolated")
 	l.Check(b.sender == nil, "a job refers to a direct message")
 	l.Check(serial <= in.queue.serial, "a job's number was never assigned")
 	l.checkRoom(b, j.room, jobOverhead)
@@ -269,6 +300,9 @@ func (l *loader) job() record.Record {
 
 	l.unused -= limit.OneIf(b.uses == 0)
 	m.addJob(j)
+	if endsIsolation {
+		m.work.isolations.Push(j.blame)
+	}
 	if len(l.Rest) == 0 {
 		m.work.queueJob(j)
 		return j

@@ -1,11 +1,9 @@
 package replica
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/limit"
@@ -58,8 +56,7 @@ func (r *retry) Before(other *retry) bool {
 	if r.until != other.until {
 		return r.until < other.until
 	}
-	a, b := r.job, other.job
-	return cmp.Or(cmp.Compare(a.serial, b.serial), strings.Compare(a.lane.name, b.lane.name)) < 0
+	return r.job.precedes(other.job)
 }
 
 func (j *job) rests() bool { return j.retry != nil && j.retry.until != 0 }

@@ -38,6 +38,7 @@ func newWorkDraw(t *testing.T, seed uint64, at int) *workDraw {
 		lost:      map[string]uint64{},
 		remembers: at >= level.RestingJobs,
 		isolates:  at >= level.IsolatedJobs,
+		shortens:  at >= level.ShortIsolation,
 	}
 	return d
 }

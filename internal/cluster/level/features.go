@@ -197,3 +197,8 @@ const SavedRosters = Reloads
 
 // CleanBridges is the level from which an MQTT bridge can pass on nothing from an outage.
 const CleanBridges = Reloads
+
+// The features of level Upgrades.
+const (
+	ShortIsolation = Upgrades // a blamed job runs alone only for its last attempt, and only for a while
+)
