@@ -54,7 +54,8 @@ type inbox struct {
 	ordering sync.Mutex
 	closed   bool // guarded by ordering
 	dropped  atomic.Uint64
-	sources  sync.Map // the names of those for which the state is known to have an offset
+	tracking atomic.Bool // the level is known to have level.TrackedValues
+	sources  sync.Map    // the names of those for which the state is known to have an offset
 }
 
 // close waits for the imports (commands that publish received messages) that are being ordered, and
@@ -150,7 +151,7 @@ func (in *inbox) hasOffset(source string) bool {
 
 // noteOffset remembers a source if the outcome of its import shows that it has an offset.
 func (in *inbox) noteOffset(cmd *command.Import, outcome effect.Outcome) {
-	passed := outcome == effect.Repeated && !cmd.IfAbsent && cmd.Refresh == 0
+	passed := outcome == effect.Repeated && !cmd.IfAbsent && cmd.Refresh == 0 && !cmd.IfChanged
 	if (outcome == effect.Applied || passed) && cmd.Source != "" && !in.hasOffset(cmd.Source) {
 		in.sources.Store(cmd.Source, true)
 	}
@@ -258,6 +259,10 @@ func (in *inbox) command(m *connector.Incoming) *command.Import {
 	if m.Stored && !in.setCondition(cmd, m, returns) || !m.Stored && returns {
 		return nil
 	}
+	if !to.Retain && !in.setTracking(cmd, m) {
+		return nil
+	}
+
 	invalid := cmp.Or(m.Invalid, in.cfg.Stream.Check(to))
 	if strings.HasPrefix(to.Topic, "$") && (m.From >= 0 || !topic.Match(programReplies, to.Topic)) {
 		invalid = errors.New("the topic begins with $")

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/bridges"
 	"github.com/foxmq/foxmq/internal/replica/command"
 )
 
@@ -86,6 +87,29 @@ func (in *inbox) setCondition(cmd *command.Import, m *connector.Incoming, return
 		cmd.Refresh, cmd.Since = command.OneWay, in.inStepAt
 	}
 	return true
+}
+
+// setTracking keeps an import that is not retained here from repeating a remote retained message. It
+// returns false if the message must be ignored.
+func (in *inbox) setTracking(cmd *command.Import, m *connector.Incoming) bool {
+	if !m.Tracked {
+		return !m.Renewed
+	}
+
+	// Below that level, a repetition is better than the loss of a new message.
+	if in.canTrack() {
+		cmd.Tracked = bridges.RemoteTopicID(m.Topic)
+		cmd.IfChanged = m.Renewed
+	}
+	return true
+}
+
+// canTrack asks the state machine only until the level has risen, since that blocks it.
+func (in *inbox) canTrack() bool {
+	if !in.tracking.Load() {
+		in.tracking.Store(in.Level() >= level.TrackedValues)
+	}
+	return in.tracking.Load()
 }
 
 func (in *inbox) unconfirmed(name string) bool {

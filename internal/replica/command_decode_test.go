@@ -143,6 +143,7 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []command.Command{
 		Since:   9,
 		Message: command.Message{Topic: "t", Payload: []byte("q"), Retain: true},
 	},
+	&command.Import{Name: "b", Term: 2, Tracked: 7, IfChanged: true, Message: command.Message{Topic: "t"}},
 	&command.Resend{Name: "b", ID: "1", Message: command.Message{Topic: "t"}},
 	&command.Publish{
 		Connection:   1,

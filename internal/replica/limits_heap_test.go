@@ -251,6 +251,11 @@ var fillers = map[string]filler{
 		b := p.anyBridge(i)
 		return &command.Import{Name: b.Name, Term: b.Term, Source: padded(i, 500), Message: news().Message}
 	},
+	"Import of tracked values": func(p *priced, i int) command.Command {
+		b := p.anyBridge(i)
+		message := publishOf("t", false, nil).Message
+		return &command.Import{Name: b.Name, Term: b.Term, Tracked: uint64(i + 1), Message: message}
+	},
 	"Import of values that a client deletes": func(p *priced, i int) command.Command {
 		b := p.anyBridge(i)
 		p.try(0, &command.Publish{Connection: 1, Message: command.Message{Topic: fmt.Sprint(i - 1), Retain: true}})

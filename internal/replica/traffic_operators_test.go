@@ -167,6 +167,10 @@ func (x *traffic) bridgeImport() command.Command {
 	c.IfAbsent = c.Refresh == 0 && x.oneIn(3)
 	c.Arrived, c.Expected = x.arrival()
 
+	if x.Level() >= level.TrackedValues && x.oneIn(2) {
+		c.Tracked = uint64(1 + x.IntN(3))
+		c.IfChanged = x.oneIn(2)
+	}
 	if x.oneIn(3) {
 		c.Message.Topic = bridges.RefusedTopics("q") + "1"
 		c.Message.Retain = true

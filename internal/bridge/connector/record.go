@@ -95,6 +95,12 @@ type Incoming struct {
 	// Stored marks a retained message that the remote broker sent on subscribing. It is ignored if
 	// this cluster has a newer or equal value.
 	Stored bool
+	// Renewed marks a Stored message that has come only because a subscription was repeated. A rule
+	// that clears the retain flag ignores it.
+	Renewed bool
+	// Tracked marks a retained message whose topic may be Renewed later, or is now, while new messages
+	// look the same. A Renewed one is then ignored only if it equals the last one of its topic.
+	Tracked bool
 	// Cluster is the remote system's ID, if that is a FoxMQ cluster and has sent it.
 	Cluster string
 	// Invalid, if set, is why the message must be set aside. From is then -1.

@@ -33,6 +33,11 @@ type conn struct {
 	stop     context.CancelFunc // unblocks the client's reading goroutine if the queue is full
 	pinging  sync.Mutex         // held until the answer comes, so that one ping is sent at a time
 
+	// For late.go: whether CONNECT had the bit, a copy of session.Late, and whether the replay is a renewal's.
+	bridgeBit bool
+	late      atomic.Pointer[[]connector.From]
+	renewing  atomic.Bool
+
 	roundBytes int    // see conn.roundRoom; only Send uses it
 	chains     uint64 // how many Send has begun
 	chainBroke bool   // in the last round

@@ -114,6 +114,7 @@ func (d *dialer) logIn(
 		settings:   settings,
 		bridge:     d.bridge,
 		wire:       wire,
+		bridgeBit:  bit,
 		queue:      connector.NewQueue[delivery](),
 		subscribed: pace.NewSignal(),
 	}

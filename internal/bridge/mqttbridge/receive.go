@@ -42,6 +42,8 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 		Expiry: p.Expiry, HasExpiry: p.HasExpiry, QoS: p.QoS, Retain: p.Retain,
 	}
 	in := connector.Incoming{Message: m, From: match(c.bridge.In, p.Topic), Name: p.Topic, Stored: c.replay.stored(p)}
+	in.Renewed = in.Stored && c.renewing.Load()
+	in.Tracked = c.tracks(p)
 	if p.HasExpiry {
 		in.Received = time.Now()
 	}

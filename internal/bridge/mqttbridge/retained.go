@@ -41,17 +41,19 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 		c.replay.end()
 		mirror.Begin()
 
-		// Forget the filters of retained messages, so that fetch subscribes to them again. In MQTT 3.1.1
-		// that is also the only way to renew a late filter. Its retained messages are then imported
-		// again, since they look like new ones.
+		// Forget the filters of retained messages, so that fetch subscribes to them again.
 		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from connector.From) bool {
 			at := slices.Index(c.bridge.In, from)
-			return at >= 0 && (mirror.Retains(at) || !c.settings.v5() && slices.Contains(c.session.Late, from))
+			return at >= 0 && mirror.Retains(at)
 		})
 	}
 	if err := c.fetch(ctx, false); err != nil {
 		return err
 	}
+	if err := c.renewLate(ctx); err != nil {
+		return err
+	}
+
 	var asked []string
 	// If the session still has subscriptions of probe, probing may have ended the last connection,
 	// so it is skipped this time.
@@ -78,6 +80,16 @@ func (c *conn) awaitBacklog(ctx context.Context) error {
 			return err
 		}
 		before = now
+	}
+	return nil
+}
+
+// awaitReplay waits until the retained messages that replay.expect has announced have arrived.
+func (c *conn) awaitReplay(ctx context.Context) error {
+	for !c.replay.over() {
+		if err := c.catchUp(ctx); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -116,8 +128,8 @@ func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ err
 		}
 		return err
 	})
-	for err == nil && !c.replay.over() {
-		err = c.catchUp(ctx)
+	if err == nil {
+		err = c.awaitReplay(ctx)
 	}
 	if err == nil {
 		err = c.request(ctx, probes, func(ctx context.Context, from connector.From) error {

@@ -69,6 +69,7 @@ func (c *conn) storeSession(ctx context.Context, s session) error {
 // connect resumes the session or begins one.
 func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (err error) {
 	c.session = loadSession(c.bridge.Note)
+	c.setLate(c.session.Late) // queued messages arrive right after CONNACK
 	connecting := c.session
 	connecting.Unsure = len(connecting.Filters) > 0
 	if err := c.storeSession(ctx, connecting); err != nil {
@@ -124,7 +125,7 @@ func (c *conn) beginSession(lost bool) {
 
 // noteLate adds filters to session.Late, and drops those that the settings lack.
 func (c *conn) noteLate(filters []connector.From) {
-	c.session.Late = among(c.bridge.In, slices.Concat(c.session.Late, filters))
+	c.setLate(among(c.bridge.In, slices.Concat(c.session.Late, filters)))
 }
 
 // syncFilters updates the session's subscriptions to match the settings. It returns when all are
@@ -152,7 +153,7 @@ func (c *conn) syncFilters(ctx context.Context) error {
 
 // renewFilters repeats the subscriptions of earlier connections, without retained messages. A broker
 // that was restored from a backup reports a session, but has lost the later ones. MQTT 3.1.1 lacks
-// the option, and leaves this to syncRetained.
+// the option, and leaves this to renewLate.
 func (c *conn) renewFilters(ctx context.Context) error {
 	if !c.settings.v5() {
 		return nil
@@ -186,10 +187,8 @@ func (c *conn) fetch(ctx context.Context, again bool) error {
 	if err := c.subscribe(ctx, again); err != nil {
 		return err
 	}
-	for !c.replay.over() {
-		if err := c.catchUp(ctx); err != nil {
-			return err
-		}
+	if err := c.awaitReplay(ctx); err != nil {
+		return err
 	}
 	c.session.Replaying = nil
 	return c.storeSession(ctx, c.session)

@@ -201,4 +201,5 @@ const CleanBridges = Reloads
 // The features of level Upgrades.
 const (
 	ShortIsolation = Upgrades // a blamed job runs alone only for its last attempt, and only for a while
+	TrackedValues  = Upgrades // a bridge recognizes retained messages that it has delivered without the flag
 )

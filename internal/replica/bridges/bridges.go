@@ -68,6 +68,9 @@ type bridge struct {
 	// Remote retained values that differ from the local ones, by the shortHash of the topic.
 	replaced map[uint64]replaced
 
+	// Remote retained values that were delivered without being retained, by Import.Tracked.
+	tracked map[uint64]tracked
+
 	sender *command.Sender // all imported messages share it
 
 	unretained unretainedImport // advice for the owner, and not replicated
@@ -83,9 +86,11 @@ func (b *bridge) owner() loss.Owner { return loss.Owner{Kind: loss.Bridge, Name:
 // recount updates the counted bytes after a bridge has changed.
 func (all *Table) recount(b *bridge) {
 	all.bytes -= b.bytes
-	b.bytes = b.specBytes + b.offsetBytes + int64(len(b.Note)+len(b.replaced)*limit.ReplacedMemory)
+	b.bytes = b.specBytes + b.offsetBytes + int64(len(b.Note)+b.remoteValues()*limit.ReplacedMemory)
 	all.bytes += b.bytes
 }
+
+func (b *bridge) remoteValues() int { return len(b.replaced) + len(b.tracked) }
 
 func offsetCost(source string) int64 { return int64(limit.OffsetMemory + len(source)) }
 
@@ -100,6 +105,7 @@ func (all *Table) add(name string) *bridge {
 	b := &bridge{
 		offsets:  map[string]command.Offset{},
 		replaced: map[uint64]replaced{},
+		tracked:  map[uint64]tracked{},
 		sender:   &command.Sender{ClientID: Client(name)},
 	}
 	all.byName[name] = b
@@ -139,5 +145,5 @@ func (all *Table) Free(member int) {
 func (all *Table) touch(b *bridge) {
 	all.recount(b)
 	all.step.Changes.Touch(b)
-	all.step.Meter.CountRehash(len(b.Config) + len(b.Note) + (len(b.offsets)+len(b.replaced))*command.MaxBridgeSource)
+	all.step.Meter.CountRehash(len(b.Config) + len(b.Note) + (len(b.offsets)+b.remoteValues())*command.MaxBridgeSource)
 }

@@ -124,6 +124,25 @@ func TestARefreshReplacesALocalValueOnlyIfTheRemoteOneHasChanged(t *testing.T) {
 	parttest.Equal(t, "another value", f.table.CheckImport(c, f.Next(owner)), effect.Applied)
 }
 
+func TestTheOldestTrackedValueMakesRoom(t *testing.T) {
+	f, term := withOwner(t)
+	renew := func(id uint64) effect.Outcome {
+		c := &command.Import{Name: cloud.Name, Term: term, Tracked: id, IfChanged: true}
+		c.Message.Payload = []byte("x")
+		outcome := f.table.CheckImport(c, f.Next(owner))
+		if outcome == effect.Applied {
+			f.table.NoteImported(c)
+		}
+		return outcome
+	}
+
+	for id := uint64(bridges.MaxTracked + 1); id > 0; id-- {
+		renew(id)
+	}
+	parttest.Equal(t, "the second oldest", renew(bridges.MaxTracked), effect.Repeated)
+	parttest.Equal(t, "the oldest", renew(bridges.MaxTracked+1), effect.Applied)
+}
+
 func TestWithoutMemoryBridgesWorkButDoNotGrow(t *testing.T) {
 	f, term := withOwner(t)
 	f.importAt(term, "a", 1)

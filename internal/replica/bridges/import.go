@@ -61,6 +61,8 @@ func (all *Table) CheckImport(c *command.Import, res *effect.Result) effect.Outc
 		return effect.Full
 	case c.Refresh != 0 && !all.refreshes(b, c):
 		return effect.Repeated
+	case c.IfChanged && !all.isChanged(b, c):
+		return effect.Repeated
 	}
 	return effect.Applied
 }
@@ -69,15 +71,20 @@ func (all *Table) roomForSource(b *bridge, source string) bool {
 	return len(b.offsets) < MaxSources && all.host.SettingFits(all.bytes, offsetCost(source))
 }
 
-// NoteImported advances the offset of an import's source.
+// NoteImported advances the offset of an import's source, and tracks its value if it asks for that.
 func (all *Table) NoteImported(c *command.Import) {
 	if strings.HasPrefix(c.Message.Topic, RefusedPrefix) {
 		all.step.Lose(loss.BridgeRefused, all.byName[c.Name].owner(), 1)
 	}
 
+	b := all.byName[c.Name]
 	if c.Source != "" {
-		b := all.byName[c.Name]
 		b.setOffset(c.Source, c.Offset)
+	}
+	if c.Tracked != 0 {
+		all.track(b, c)
+	}
+	if c.Source != "" || c.Tracked != 0 {
 		all.touch(b)
 	}
 }

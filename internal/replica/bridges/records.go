@@ -39,7 +39,8 @@ func (b *bridge) AppendValue(dst []byte) []byte {
 	for _, source := range slices.Sorted(maps.Keys(b.offsets)) {
 		dst = command.AppendOffset(dst, source, b.offsets[source])
 	}
-	return b.appendRefresh(dst)
+	dst = b.appendRefresh(dst)
+	return b.appendTracked(dst)
 }
 
 // Load reads the record of a bridge.
@@ -84,14 +85,15 @@ func (all *Table) Load(r *record.Reader) record.Record {
 		b.setOffset(source, offset)
 	}
 	readRefresh(r, b)
+	readTracked(r, b)
 	all.recount(b)
 	return b
 }
 
 // appendRefresh appends the fields that level.BridgeRefreshes adds to a bridge's record. If they
-// are unused it appends nothing, so the record is the same as at lower levels.
+// and all later ones are unused it appends nothing, so the record is the same as at lower levels.
 func (b *bridge) appendRefresh(dst []byte) []byte {
-	if b.InStepAt == 0 && len(b.replaced) == 0 {
+	if b.InStepAt == 0 && b.remoteValues() == 0 {
 		return dst
 	}
 	dst = append(dst, codec.Bit(b.inStep, 1))

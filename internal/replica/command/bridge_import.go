@@ -10,7 +10,7 @@ import (
 
 // Import publishes a message that a bridge has received from the remote system. The outcome is
 // Stale unless the submitter owns the bridge in the given Term. The outcome is Repeated if a
-// condition set by Source, IfAbsent or Refresh is not met.
+// condition set by Source, IfAbsent, Refresh or IfChanged is not met.
 type Import struct {
 	Name string
 	Term uint64
@@ -26,7 +26,12 @@ type Import struct {
 	// Full if it cannot be retained, unless it deletes an older value.
 	Refresh Refresh
 	Since   uint64 // with Refresh: the index at which the bridge lost contact with the remote system
-	Message Message
+	// Tracked, if not 0, identifies the remote topic that retains the message. With IfChanged, the
+	// message takes effect only if it differs from the last one of that topic. Both need
+	// level.TrackedValues.
+	Tracked   uint64
+	IfChanged bool
+	Message   Message
 
 	Arrived, Expected int64 // as in Publish
 }
@@ -54,6 +59,14 @@ const (
 
 const kindImport = 21
 
+// The flags of an Import.
+const (
+	importIfAbsent  = 1
+	importRefresh   = 3 << 1
+	importTracked   = 1 << 3
+	importIfChanged = 1 << 4
+)
+
 var importRow = register(row{
 	kinds:    kinds{kindImport: read((*Decoder).bridgeImport)},
 	price:    copied,
@@ -71,9 +84,15 @@ func (c *Import) Append(dst []byte) []byte {
 	dst = codec.AppendString(dst, c.Name)
 	dst = codec.AppendNumbers(dst, c.Term)
 	dst = AppendOffset(dst, c.Source, c.Offset)
-	dst = append(dst, codec.Bit(c.IfAbsent, 1)|byte(c.Refresh)<<1)
+
+	flags := codec.Bit(c.IfAbsent, importIfAbsent) | byte(c.Refresh)<<1
+	flags |= codec.Bit(c.Tracked != 0, importTracked) | codec.Bit(c.IfChanged, importIfChanged)
+	dst = append(dst, flags)
 	if c.Refresh != 0 {
 		dst = codec.AppendNumbers(dst, c.Since)
+	}
+	if c.Tracked != 0 {
+		dst = codec.AppendNumbers(dst, c.Tracked)
 	}
 	return c.Message.AppendTo(dst)
 }
@@ -87,10 +106,11 @@ func AppendOffset(dst []byte, source string, o Offset) []byte {
 func (d *Decoder) bridgeImport() *Import {
 	d.Require(level.Bridges)
 
-	// The lowest bit of the flags is IfAbsent, and the others are Refresh.
-	end := byte(OwnOnly+1) << 1
+	end := byte(importIfChanged << 1)
 	if d.Level < level.BridgeRefreshes {
-		end = 2
+		end = importIfAbsent << 1
+	} else if d.Level < level.TrackedValues {
+		end = importTracked
 	}
 
 	c := &Import{
@@ -99,10 +119,16 @@ func (d *Decoder) bridgeImport() *Import {
 	}
 	c.Source, c.Offset = d.Offset()
 	flags := d.Flags(end)
-	c.IfAbsent = flags&1 != 0
-	c.Refresh = Refresh(flags >> 1)
+	c.IfAbsent = flags&importIfAbsent != 0
+	c.Refresh = Refresh(flags & importRefresh >> 1)
 	if c.Refresh != 0 {
 		c.Since = d.Uvarint()
+	}
+
+	c.IfChanged = flags&importIfChanged != 0
+	if flags&(importTracked|importIfChanged) != 0 {
+		c.Tracked = d.Uvarint()
+		d.Check(flags&importTracked != 0 && c.Tracked != 0, "no topic to track")
 	}
 
 	d.Message(&c.Message)
