@@ -283,6 +283,8 @@ func (d *dispatcher) closeEnded(e *effect.Effect, why *cause.Cause) {
 	switch {
 	case e.Forbidden:
 		c.closeForbidden()
+	case e.Displaced:
+		c.close(cause.UserFull)
 	case e.Kind == effect.Superseded:
 		c.closeTakenOver()
 	default:

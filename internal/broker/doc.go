@@ -27,7 +27,7 @@
 //	claim           claims on names; a node that is cut off disconnects their holders
 //	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one
 //	                (foxmq-snapshot), notices that a snapshot is stale (foxmq-resync), the topics that
-//	                show who holds a claim and who is connected, backlogs of keyed groups, work
+//	                show who holds a claim and who is connected, backlogs of groups, work
 //	                queues, what a suspended member gives back to its group, receipts, $SYS
 //	work            jobs of work queues: their details and deadlines, purges and resends; suspending
 //	                and rejoining, also for members of shared subscriptions

@@ -187,8 +187,14 @@ func (h *handshake) openQuota() error {
 		shown = ""
 	}
 	c.ReleasePacket(0) // CONNECT was charged to the account for connections without a user
+
+	entrant := quota.Entrant{User: user, Shown: shown, Client: c.id, Granted: h.granted}
+	if h.yields()&command.YieldsConnection != 0 {
+		entrant.Yield = func() { c.close(cause.UserFull) }
+	}
+
 	var ok bool
-	c.userQuota, ok = b.userQuotas.Enter(user, shown, c.id, h.granted)
+	c.userQuota, ok = b.userQuotas.Enter(entrant)
 	if !ok {
 		b.counters.CrowdedUsers.Add(1)
 		return cause.UserFull.Err("")

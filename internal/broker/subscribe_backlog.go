@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A node takes the backlog of a keyed group for its clients (replica/shared_backlog.go). As for
+// A node takes the backlog of a group for its clients (replica/shared_backlog.go). As for
 // retained messages, a placeholder waits in the client's queue, and the next batch is asked for when
 // the writer reaches it. All of this file runs on the apply goroutine.
 

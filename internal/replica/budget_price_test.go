@@ -418,6 +418,15 @@ var linearCommands = map[string]costlyCommand{
 		p.must(0, &command.Connect{Connection: 2, ClientID: "other", Will: &news().Message})
 		return &command.End{Connection: 2, PublishWill: true}
 	},
+	"TakeBacklog of a group that takes turns": func(p *priced, n int) command.Command {
+		p.crowd(1, n, command.Connect{User: "crowd", Expiry: 60, Yields: command.YieldsMessages}, func(c uint64) {
+			p.must(1, subscription(c, inTurns))
+			p.must(1, &command.Publish{Connection: c, Message: *letter("t", 1, false)})
+			p.must(1, &command.End{Connection: c})
+		})
+		p.must(0, subscription(1, inTurns))
+		return &command.TakeBacklog{Connection: 1, Filter: inTurns}
+	},
 	"End moves shared deliveries": func(p *priced, n int) command.Command {
 		p.backlog(n, "$share/g/t")
 		p.subscribers(n, "$share/g/t")

@@ -46,7 +46,7 @@ func (m *Machine) exceedsWork(messages []*command.Message) int {
 		if m.groups.keyed(g) {
 			work.Count(len(g.members)+sortingSteps(len(g.members)), limit.StepPrice)
 		}
-		if m.groups.movesBacklog(g) && len(g.online) < len(g.members) {
+		if m.groups.movesBacklog(g) && len(g.online) < len(g.members) || g.holder > 0 {
 			work.Count(1, g.backlogPrice())
 		}
 	}

@@ -138,6 +138,7 @@ func (m *Machine) replaceOldestInGroup(g *group, b *body) bool {
 		to := g.members[at]
 		if to.session.evicts() && m.replaceOldest(to.session, g.deliveryTo(to, b)) {
 			m.groups.setNext(g, at+1)
+			m.groups.noteHolder(g, to)
 			return true
 		}
 	}

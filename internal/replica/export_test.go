@@ -214,6 +214,9 @@ func (d *stateDigest) group(g *group) {
 			d.bits(true)
 		}
 	}
+	if g.holder > 0 {
+		d.numbers(g.holder)
+	}
 	if g.newcomers > 0 {
 		d.numbers(g.newcomers)
 	}

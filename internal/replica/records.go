@@ -217,8 +217,8 @@ func (g *group) AppendKey(dst []byte) []byte {
 func (g *group) AppendValue(dst []byte) []byte {
 	dst = codec.AppendNumbers(dst, uint64(g.next))
 	dst = codec.AppendString(dst, g.name)
-	if g.newcomers > 0 {
-		dst = codec.AppendNumbers(dst, g.newcomers)
+	if index := max(g.newcomers, g.holder); index > 0 { // a group uses only one of them
+		dst = codec.AppendNumbers(dst, index)
 	}
 	return dst
 }

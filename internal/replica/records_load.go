@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/account"
 	"github.com/foxmq/foxmq/internal/replica/claims"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -322,7 +323,13 @@ func (l *loader) group() record.Record {
 
 	l.Check(next < uint64(len(g.members)), "next member of a group is out of range")
 	g.next = int(next)
-	if l.More() {
+	switch {
+	case !l.More():
+	case g.spread == topic.InTurns:
+		l.Require(level.Yields)
+		g.holder = l.Uvarint()
+		l.Check(g.holder > 0 && g.holder <= l.machine.step.Index, "a group's holder has an invalid index")
+	default:
 		l.Require(level.KeyedBacklogs)
 		g.newcomers = l.Uvarint()
 		l.Check(g.newcomers > 0 && g.newcomers <= l.machine.step.Index, "a group's newcomers have an invalid index")

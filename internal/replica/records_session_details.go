@@ -15,7 +15,7 @@ const (
 	sessionScoped
 	sessionLostShare
 	sessionLastLink
-	sessionDetailsEnd
+	sessionYields
 )
 
 // hasDetails reports whether the session's record has the fields of appendDetails.
@@ -31,10 +31,12 @@ func (s *session) appendDetails(dst []byte) []byte {
 		codec.Bit(s.checked != nil, sessionWillCheck) |
 		codec.Bit(s.scoped, sessionScoped) |
 		codec.Bit(s.lostShare, sessionLostShare) |
-		codec.Bit(s.lastLink != 0, sessionLastLink)
+		codec.Bit(s.lastLink != 0, sessionLastLink) |
+		codec.Bit(s.yields != 0, sessionYields)
 
 	dst = codec.AppendNumbers(dst, s.connectedAt)
 	dst = append(dst, flags)
+	dst = s.yields.AppendTo(dst)
 	if s.lastLink != 0 {
 		dst = codec.AppendNumbers(dst, s.lastLink)
 	}
@@ -53,7 +55,11 @@ func (l *loader) sessionDetails(s *session) {
 	s.connectedAt = l.Uvarint()
 	l.Check(s.connectedAt <= l.machine.step.Index, "a session has connected in the future")
 
-	flags := l.Flags(sessionDetailsEnd)
+	flags := l.Byte()
+	if flags&sessionYields != 0 {
+		l.Check(s.connectedAt > 0, "a session yields, but has no index of its CONNECT")
+		s.yields = l.Yields()
+	}
 	s.scoped = account.CheckScoped(&l.Reader, flags&sessionScoped != 0, s.client, s.user)
 	if flags&sessionLostShare != 0 {
 		l.Require(level.Trust)

@@ -124,6 +124,10 @@ func (m *Machine) settle(s *session, since int64, lag byte, res *effect.Result) 
 	}
 	m.ownerships.end(s, command.UntilConnection)
 	m.reassignShared(s, res)
+	if s.yields&command.YieldsMessages != 0 {
+		m.groups.eachMembership(s, m.groups.noteHolder)
+	}
+
 	switch {
 	case s.will == nil:
 	case s.willDelay == 0:

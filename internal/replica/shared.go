@@ -41,6 +41,10 @@ type group struct {
 	// The members that joined at this index or later were not ranked for the present backlog.
 	// It is 0 if there are none, and below level.KeyedBacklogs.
 	newcomers uint64
+
+	// When the member joined that was last known to have a backlog; 0 if there is none. Only groups
+	// that take turns use it; see shared_yield.go.
+	holder uint64
 }
 
 // groupIsFull reports whether a filter is that of a shared subscription that admits no further member.
@@ -168,6 +172,12 @@ func (m *Machine) choose(g *group, b *body, least int, res *effect.Result) *stor
 		return m.chooseByKey(g, b, mayWait, res)
 	}
 
+	if mayWait {
+		if holder := m.behindHolder(g, b, res); holder != nil {
+			return holder
+		}
+	}
+
 	to := m.firstAble(g, g.online, able, b)
 	if to == nil && mayWait {
 		to = m.firstAble(g, g.members, waiting, b)
@@ -218,6 +228,7 @@ func (m *Machine) sendToGroup(g *group, b *body, res *effect.Result) {
 
 	if to := m.choose(g, b, waiting, res); to != nil {
 		m.send(to.session, g.deliveryTo(to, b), res)
+		m.groups.noteHolder(g, to)
 		return
 	}
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/limit"
@@ -40,6 +41,10 @@ func (h *storedSubscription) holds() bool {
 }
 
 func (g *group) hasBacklog() bool {
+	if g.spread == topic.InTurns {
+		isHolder := func(h *storedSubscription) bool { return h.yieldsBacklog() && h.holds() }
+		return g.holder > 0 && slices.ContainsFunc(g.members, isHolder)
+	}
 	return len(g.online) < len(g.members) && slices.ContainsFunc(g.members, (*storedSubscription).holds)
 }
 
@@ -245,11 +250,19 @@ func (m *Machine) makeRoom(g *group, from *session, b *body, own int, res *effec
 	m.step.Meter.Count(steps*len(g.name), limit.BytePrice)
 
 	for _, p := range oldest {
-		if m.waiting.roomInQueue(q, b, own) || !m.moveDelivery(g, from, p, m.winner(g, p.body), res) {
+		if m.waiting.roomInQueue(q, b, own) || !m.moveToConnected(g, from, p, res) {
 			return
 		}
 		q.compactThrough(p.number)
 	}
+}
+
+// moveToConnected is moveDelivery to the connected member that is next for the delivery.
+func (m *Machine) moveToConnected(g *group, from *session, p numbered, res *effect.Result) bool {
+	if g.spread == topic.InTurns {
+		return m.moveInTurn(g, from, p, func(*storedSubscription, *body) bool { return true }, res)
+	}
+	return m.moveDelivery(g, from, p, m.winner(g, p.body), res)
 }
 
 // winner returns the connected member with the highest rank for a message of the backlog. The group
@@ -292,7 +305,13 @@ func (m *Machine) takesMore(held limit.Tally, size int) bool {
 // takeBacklog executes a TakeBacklog.
 func (m *Machine) takeBacklog(s *session, c *command.TakeBacklog, res *effect.Result) effect.Outcome {
 	to, g := s.subscriptions[c.Filter], m.groups.byName[c.Filter]
-	if to == nil || to.suspended || !m.groups.keyed(g) {
+	switch {
+	case to == nil || to.suspended:
+		return effect.Unknown
+	case g.holder > 0:
+		m.shareBacklog(g, res)
+		return effect.Applied
+	case !m.groups.keyed(g):
 		return effect.Unknown
 	}
 

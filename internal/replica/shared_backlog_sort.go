@@ -27,7 +27,7 @@ func (m *Machine) sortBacklogs(holders []*storedSubscription, most time.Duration
 		sorted[h] = true
 
 		switch g := m.groups.byName[h.filter]; {
-		case !m.groups.keyed(g):
+		case !m.groups.keyed(g) && !h.yieldsBacklog():
 		case m.Price() > most:
 			m.groups.countDiverted(g)
 		default:

@@ -15,7 +15,7 @@ import (
 
 // stir notes that the members of a group may have something new to take.
 func (all *groups) stir(g *group) {
-	if g.spread == topic.InTurns {
+	if g.spread == topic.InTurns && g.holder == 0 {
 		return
 	}
 	if all.stirred == nil {
@@ -24,7 +24,7 @@ func (all *groups) stir(g *group) {
 	all.stirred[g] = struct{}{}
 }
 
-// NewBacklogs calls f for the connected members of the keyed groups that have a backlog, and whose
+// NewBacklogs calls f for the connected members of the groups that have a backlog, and whose
 // backlog or members have changed since the last call. The order is random.
 func (m *Machine) NewBacklogs(f func(client string, conn command.Conn, filter string)) {
 	if m.step.Level < level.KeyedBacklogs {
@@ -42,10 +42,10 @@ func (m *Machine) NewBacklogs(f func(client string, conn command.Conn, filter st
 	}
 }
 
-// HasBacklog reports whether the filter is that of a keyed group with a backlog to take.
+// HasBacklog reports whether the filter is that of a group with a backlog to take.
 func (m *Machine) HasBacklog(filter string) bool {
 	g := m.groups.byName[filter]
-	return g != nil && m.groups.movesBacklog(g) && g.hasBacklog()
+	return g != nil && m.step.Level >= level.KeyedBacklogs && g.hasBacklog()
 }
 
 // BacklogSearch remembers which part of a backlog one member has left to the others, so that it
@@ -93,6 +93,13 @@ func (m *Machine) SearchBacklog(
 	}
 
 	g, to := m.groups.byName[filter], s.subscriptions[filter]
+	if g.spread == topic.InTurns { // it has no keys to search for
+		if !m.takesMore(s.queue.ordinary(), 0) {
+			return nil, SearchNeedsRoom
+		}
+		return &command.TakeBacklog{Connection: conn.Number, Filter: filter}, SearchFound
+	}
+
 	heads := m.findHeads(g, to, search)
 	switch {
 	case search.steps >= searchSteps:

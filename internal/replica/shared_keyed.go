@@ -29,8 +29,12 @@ type hashedKey struct {
 	hash uint64
 }
 
-// keyText returns a message's key in a keyed group.
+// keyText returns a message's key. In a group that takes turns, all messages have the same.
 func keyText(g *group, msg *command.Message) string {
+	if g.spread == topic.InTurns {
+		return ""
+	}
+
 	var sender string
 	if msg.Sender != nil {
 		sender = msg.Sender.ClientID

@@ -189,6 +189,7 @@ func (m *Machine) offer(o *handOver, p numbered, choose func(*handOver, *group, 
 	m.waiting.complete(&o.from.queue, p.number)
 	if !to.session.connected {
 		o.holders = append(o.holders, to)
+		m.groups.noteHolder(g, to)
 	}
 	return true
 }

@@ -64,6 +64,9 @@ func (x *traffic) connect(id string) command.Command {
 	if x.Level() < level.UserNames {
 		c.User = ""
 	}
+	if x.Level() >= level.Yields && x.uses("yields") {
+		c.Yields = command.Yields(x.IntN(4))
+	}
 
 	if x.uses("wills") {
 		c.Will = x.message()

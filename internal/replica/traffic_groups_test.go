@@ -54,3 +54,25 @@ func (x *traffic) crashAKeyedMember() {
 	x.restart(0)
 	publish(other, join(other, command.Connect{ClientID: "y"}))
 }
+
+// replaceAYieldingMember leaves a backlog in a group that takes turns, and lets a successor begin to take it.
+func (x *traffic) replaceAYieldingMember() {
+	var conn uint64
+	for _, id := range []string{"v", "y"} {
+		yields := command.YieldsMessages | command.YieldsConnection
+		conn = x.connectAnew(0, command.Connect{ClientID: id, Expiry: 99, Yields: yields})
+		cmd := subscription(conn, inTurns)
+		cmd.Subscriptions[0].QoS = 1
+		x.submit(0, cmd)
+
+		for range 3 {
+			x.submit(0, &command.Publish{Connection: conn, Message: *letter("t", anyOf(x, x.sizes...), false)})
+		}
+		if id == "v" {
+			x.submit(0, &command.End{Connection: conn})
+		}
+	}
+
+	x.load()
+	x.submit(0, &command.TakeBacklog{Connection: conn, Filter: inTurns})
+}

@@ -13,7 +13,7 @@ func (x *traffic) rareSequence() {
 	anyOf(x,
 		x.visitWithAWill, x.cancelAWill, x.removeAUser, x.beginALongCommand, x.readPartOfABacklog,
 		x.setManyTimers, x.floodAQueue, x.claimAsAProgram, x.fallBehind, x.strainFollowers,
-		x.crashAKeyedMember, x.blameAJob,
+		x.crashAKeyedMember, x.blameAJob, x.pardonAJob, x.replaceAYieldingMember,
 	)()
 	x.Followers() // fills a cache
 	x.load()
@@ -110,6 +110,25 @@ func (x *traffic) blameAJob() {
 
 	x.load()
 	x.submit(0, oneBlockOfMessages(x.FactsOf("x").Conn.Number))
+}
+
+// pardonAJob lets workers crash until a job has had company on its last attempt.
+func (x *traffic) pardonAJob() {
+	for crashes := range 3 {
+		conn := x.connectAnew(0, command.Connect{ClientID: "x", Clean: true})
+		join := subscription(conn, "$queue/p/#")
+		join.Queues = &command.QueueTerms{Window: 2, Details: true, Settings: command.QueueSettings{Attempts: 2}}
+		x.submit(0, join)
+
+		for range 2 - min(crashes, 2) {
+			x.submit(0, &command.Publish{Connection: conn, Message: *letter("t/1", 1, false)})
+		}
+		for range 20 * (crashes % 2) {
+			x.now += second / 3
+			x.order(0, &command.Tick{})
+		}
+		x.submit(0, crash(conn))
+	}
 }
 
 func (x *traffic) claimAsAProgram() {

@@ -60,6 +60,9 @@ type User struct {
 	open    int            // connections, with a limited rate also those that ended within burst; guarded by Users.mu
 	clients map[string]int // connections by client id, if the user has a name; guarded by Users.mu
 
+	yielding  map[string]func() // closes the connection of a client id that yields; guarded by Users.mu
+	displaced map[string]bool   // the client ids that have yielded, and no longer count; guarded by Users.mu
+
 	granted Limits // the limits that the last login has set; guarded by Users.mu
 	limits  atomic.Pointer[Limits]
 	mu      sync.Mutex
@@ -127,30 +130,88 @@ func NewUsers(ledger *Ledger, limitsOf func(user string, granted Limits) *Limits
 	return &Users{ledger: ledger, limitsOf: limitsOf, byUser: map[account.Holder]*User{}}
 }
 
-// Enter counts a connection, unless its user has too many. The argument shown is the user's name as
-// operators may see it.
-func (us *Users) Enter(user account.Holder, shown, client string, granted Limits) (*User, bool) {
+// Entrant is a connection that asks to be counted.
+type Entrant struct {
+	User    account.Holder
+	Shown   string // the user's name as operators may see it
+	Client  string
+	Granted Limits
+	Yield   func() // if set, it closes the connection when another one of the user needs its place
+}
+
+// Enter counts a connection, unless its user has too many.
+func (us *Users) Enter(e Entrant) (*User, bool) {
+	u, yield := us.enter(e)
+	if yield != nil {
+		yield()
+	}
+	return u, u != nil
+}
+
+// enter returns nil if there is no room, and the Yield of a connection that has to make room.
+func (us *Users) enter(e Entrant) (u *User, yield func()) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
-	u := us.byUser[user]
+	u = us.byUser[e.User]
 	if u == nil {
 		u = &User{
-			user:    user,
-			Account: Account{ledger: us.ledger, Holder: account.Holder{Kind: user.Kind, Name: shown}},
+			user:    e.User,
+			Account: Account{ledger: us.ledger, Holder: account.Holder{Kind: e.User.Kind, Name: e.Shown}},
 			clients: map[string]int{},
 		}
 	}
-	u.granted = granted
-	u.limits.Store(us.limitsOf(user.Name, granted))
-	if most := u.limits.Load().Connections; most > 0 && u.clients[client] == 0 && len(u.clients) >= most {
-		return nil, false
+	u.granted = e.Granted
+	u.limits.Store(us.limitsOf(e.User.Name, e.Granted))
+
+	if !u.hasRoomFor(e.Client) && e.Yield == nil {
+		yield = u.displace()
 	}
+	if !u.hasRoomFor(e.Client) { // the limit may have been lowered
+		return nil, yield
+	}
+
 	u.open++
-	if user.Name != "" {
-		u.clients[client]++
+	if e.User.Name != "" {
+		u.clients[e.Client]++
+		u.setYield(e.Client, e.Yield)
 	}
-	us.byUser[user] = u
-	return u, true
+	us.byUser[e.User] = u
+	return u, yield
+}
+
+// hasRoomFor reports whether the limit allows a connection with the client id. The caller holds Users.mu.
+func (u *User) hasRoomFor(client string) bool {
+	most := u.limits.Load().Connections
+	isCounted := u.clients[client] > 0 && !u.displaced[client]
+	return most == 0 || isCounted || len(u.clients)-len(u.displaced) < most
+}
+
+// setYield records whether the latest connection of a client id yields. The caller holds Users.mu.
+func (u *User) setYield(client string, yield func()) {
+	delete(u.displaced, client)
+	if yield == nil {
+		delete(u.yielding, client)
+		return
+	}
+
+	if u.yielding == nil {
+		u.yielding = map[string]func(){}
+		u.displaced = map[string]bool{}
+	}
+	u.yielding[client] = yield
+}
+
+// displace stops counting a client that yields, and returns its Yield, or nil if there is none. A client
+// id with two connections stays, since the other one would go on uncounted. The caller holds Users.mu.
+func (u *User) displace() (yield func()) {
+	for client, yield := range u.yielding {
+		if u.clients[client] == 1 {
+			delete(u.yielding, client)
+			u.displaced[client] = true
+			return yield
+		}
+	}
+	return nil
 }
 
 // Leave stops counting a connection that Enter has counted. The clock is that of User.Overdraw.
@@ -161,6 +222,7 @@ func (us *Users) Leave(u *User, client string, clock func() int64) {
 		u.clients[client]--
 	} else {
 		delete(u.clients, client)
+		u.setYield(client, nil)
 	}
 	if u.LimitsRate() { // the rate must outlast the connection, or each reconnect would allow another burst
 		us.uncountLater(u, clock)

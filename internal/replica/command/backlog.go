@@ -9,6 +9,9 @@ import (
 // the given order, as far as its session has room. Deliveries that are gone, or whose keys belong to
 // another connected member, are left out. The outcome is Unknown unless the session is an active
 // member of the group. It exists from level.KeyedBacklogs on.
+//
+// From level.Yields on, it may name a group that takes turns, and no deliveries. The oldest ones then
+// go to all connected members.
 type TakeBacklog struct {
 	Connection uint64
 	Filter     string // $share/group/filter, for which the node has checked the permissions
@@ -59,7 +62,7 @@ func (d *Decoder) takeBacklog() *TakeBacklog {
 	c := &TakeBacklog{Connection: connection, Filter: filter}
 
 	count := d.Count(MaxTaken)
-	d.Check(count > 0, "empty list of deliveries")
+	d.Check(count > 0 || d.Level >= level.Yields, "empty list of deliveries")
 	for len(c.Deliveries) < count && d.Err == nil {
 		c.Deliveries = append(c.Deliveries, HeldDelivery{
 			Member: d.Uvarint(),

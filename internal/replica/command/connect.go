@@ -47,6 +47,38 @@ type Connect struct {
 	// Mark keeps a late Connect from replacing a newer connection. It is nil for an assigned client
 	// ID, and below level.LateConnects.
 	Mark *Mark
+
+	Yields Yields // only from level.Yields on
+}
+
+// Yields has the flags for what a connection leaves to others.
+type Yields uint8
+
+// The flags of Yields.
+const (
+	// YieldsMessages: while the session is disconnected, the connected members of its shared
+	// subscriptions take its deliveries at QoS 1.
+	YieldsMessages Yields = 1 << iota
+	// YieldsConnection: the connection ends if its user's quota has no room for one without this flag.
+	YieldsConnection
+	yieldEnd
+)
+
+// AppendTo appends nothing if there is no flag.
+func (y Yields) AppendTo(dst []byte) []byte {
+	if y == 0 {
+		return dst
+	}
+	return append(dst, byte(y))
+}
+
+// Yields reads the flags, of which one must be set.
+func (d *Decoder) Yields() Yields {
+	d.Require(level.Yields)
+
+	y := Yields(d.Flags(byte(yieldEnd)))
+	d.Check(y != 0, "a connection yields nothing")
+	return y
 }
 
 // BarredBy reports whether the CONNECT must be refused because its client ID is in use by a session
@@ -103,7 +135,7 @@ const (
 	connectMark
 	connectWillCheck
 	connectWillRules
-	connectEnd
+	connectYields
 )
 
 // Append implements Command.
@@ -114,7 +146,8 @@ func (c *Connect) Append(dst []byte) []byte {
 		codec.Bit(c.Bound, connectBound) |
 		codec.Bit(c.Mark != nil, connectMark) |
 		codec.Bit(c.WillCheck != nil, connectWillCheck) |
-		codec.Bit(c.WillRules != nil, connectWillRules)
+		codec.Bit(c.WillRules != nil, connectWillRules) |
+		codec.Bit(c.Yields != 0, connectYields)
 
 	dst = c.WillInstructions.AppendPrefix(dst)
 	dst = appendHead(dst, kindConnect, c.Connection)
@@ -125,6 +158,7 @@ func (c *Connect) Append(dst []byte) []byte {
 	dst = c.Mark.append(dst)
 	dst = c.WillCheck.AppendTo(dst)
 	dst = c.WillRules.append(dst)
+	dst = c.Yields.AppendTo(dst)
 	if c.Will == nil {
 		return dst
 	}
@@ -135,7 +169,7 @@ func (c *Connect) Append(dst []byte) []byte {
 
 func (d *Decoder) connect() *Connect {
 	c := &Connect{Connection: d.Connection()}
-	flags := d.Flags(connectEnd)
+	flags := d.Byte()
 	c.Clean = flags&connectClean != 0
 	c.Bound = flags&connectBound != 0
 	d.Check(!c.Bound || d.Level >= level.BoundClientIDs, "bound client IDs are not supported at this machine level")
@@ -152,6 +186,9 @@ func (d *Decoder) connect() *Connect {
 	}
 	if flags&connectWillRules != 0 {
 		c.WillRules = d.rulesVersion()
+	}
+	if flags&connectYields != 0 {
+		c.Yields = d.Yields()
 	}
 
 	if flags&connectWill != 0 {

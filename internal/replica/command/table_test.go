@@ -274,7 +274,7 @@ func TestEveryFieldOfAClientsCommandIsClassified(t *testing.T) {
 		{
 			Connect{},
 			"ClientID User Will", "Bound",
-			"Connection Clean Expiry WillDelay WillInstructions WillCheck WillRules Mark",
+			"Connection Clean Expiry WillDelay WillInstructions WillCheck WillRules Mark Yields",
 		},
 		{Publish{}, "Connection Message Instructions", "", "PacketID Checksum Link Arrived Expected"},
 		{Message{}, "Topic Direct Retain Payload HasExpiry Properties", "Sender lent expired", "Expiry lag QoS"},

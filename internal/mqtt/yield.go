@@ -1,0 +1,10 @@
+package mqtt
+
+// YieldProperty in CONNECT says what a library's further connection leaves to others. It may repeat.
+const YieldProperty = "foxmq-yield"
+
+// The values of YieldProperty.
+const (
+	YieldMessages   = "messages"   // what waits for it in shared subscriptions goes to the connected members
+	YieldConnection = "connection" // it is closed if its user needs room for another
+)

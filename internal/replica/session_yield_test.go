@@ -1,0 +1,58 @@
+package replica_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/effect"
+	"github.com/foxmq/foxmq/internal/replica/limit"
+)
+
+func TestAConnectionYieldsAtItsUsersQuota(t *testing.T) {
+	w := newTown(t, level.Yields, func(*limit.Limits) {})
+	w.every = 1
+	w.do(quotaOf("ann", limit.PoolConnections, 3))
+	w.do(quotaOf("bob", limit.PoolConnections, 0))
+
+	for _, step := range []struct {
+		user, id  string
+		yields    command.Yields
+		connected []string
+	}{
+		{"ann", "main", 0, []string{"main"}},
+		{"ann", "older", command.YieldsConnection, []string{"main", "older"}},
+		{"ann", "newer", command.YieldsConnection, []string{"main", "older", "newer"}},
+		{"ann", "third", command.YieldsConnection, []string{"main", "older", "newer"}},
+		{"bob", "third", 0, []string{"main", "older", "newer"}},
+		{"ann", "main", 0, []string{"main", "older", "newer"}},
+		{"ann", "third", command.YieldsMessages, []string{"main", "older", "third"}},
+		{"ann", "newer", command.YieldsConnection, []string{"main", "older", "third"}},
+		{"ann", "fourth", 0, []string{"main", "third", "fourth"}},
+		{"ann", "fifth", 0, []string{"main", "third", "fourth"}},
+	} {
+		w.enter(step.user, command.Connect{ClientID: step.id, Expiry: 60, Yields: step.yields})
+		got := where([]string{"main", "older", "newer", "third", "fourth", "fifth"}, w.Connected)
+		if !slices.Equal(got, step.connected) {
+			t.Fatalf("after %+v, these are connected: %v", step, got)
+		}
+	}
+
+	if !w.Stored("older") || !w.Stored("newer") {
+		t.Error("a connection that has yielded has lost its session")
+	}
+}
+
+func TestYieldsWaitForTheirLevel(t *testing.T) {
+	w := newTown(t, level.Yields-1, func(*limit.Limits) {})
+	v := w.resident("ann")
+	for _, cmd := range []command.Command{
+		&command.Connect{Connection: 99, ClientID: "x", Yields: command.YieldsMessages},
+		&command.TakeBacklog{Connection: v.number, Filter: inTurns},
+	} {
+		if got := w.do(cmd).Outcome; got != effect.Invalid {
+			t.Errorf("%+v has the outcome %d", cmd, got)
+		}
+	}
+}
