@@ -9,9 +9,6 @@ const { after } = require('./waiting')
  * @typedef {{ type: 'put', topic: string, message: Message } | { type: 'delete', topic: string } | { type: 'synced' }} Change
  */
 
-/** Many programs only look at `values`. So a watch keeps few changes until it is first read. */
-const MAX_BYTES_BEFORE_READ = 1 << 20
-
 /** @extends {Stream<Change>} */
 class Watch extends Stream {
   /**
@@ -28,7 +25,6 @@ class Watch extends Stream {
 
     /** @type {Values} the sum of the changes that the reader has taken */
     this.taken = new Map()
-    this.wasRead = false
     /** The buffer has overflowed, so the reader gets the differences instead when it comes back. */
     this.behind = false
     /** @type {Map<string, () => void>} cancels the timer of each value that expires */
@@ -38,10 +34,6 @@ class Watch extends Stream {
   get synced () {
     const { connection } = this.link
     return this.complete && connection !== undefined && connection.vitals.alive && !connection.stalled
-  }
-
-  get full () {
-    return this.wasRead ? super.full : this.bytes >= MAX_BYTES_BEFORE_READ
   }
 
   /** @param {Message[]} messages */
@@ -94,7 +86,6 @@ class Watch extends Stream {
   }
 
   take () {
-    this.wasRead = true
     if (this.behind && !this.ended) {
       this.behind = false
       for (const change of differences(this.taken, this.values)) this.push(change)

@@ -99,10 +99,9 @@ it('bounds what a slow reader leaves unread', async (t) => {
   assert.deepEqual((await take(watch, 2)).map(({ type, message }) => message?.text ?? type), ['last', 'synced'])
 })
 
-it('forgets the topics that came and went, if nobody reads a watch', async (t) => {
+it('yields every change of a watch that is read late', async (t) => {
   const client = await node.connect(t)
-  const [unread, read] = [await client.watch('passing/+'), await client.watch('passing/+')]
-  await take(read, 1)
+  const watch = await client.watch('passing/+')
 
   await client.publish('passing/stays', 'x', RETAIN)
   for (const name of range(3)) {
@@ -111,8 +110,8 @@ it('forgets the topics that came and went, if nobody reads a watch', async (t) =
   }
   await client.get('passing/stays')
 
-  assert.deepEqual(await changes(unread, 2), ['put passing/stays', 'synced'])
-  assert.deepEqual((await changes(read, 7)).slice(1), range(3).flatMap((name) => [`put passing/${name}`, `delete passing/${name}`]))
+  const passed = range(3).flatMap((name) => [`put passing/${name}`, `delete passing/${name}`])
+  assert.deepEqual(await changes(watch, 8), ['synced', 'put passing/stays', ...passed])
 })
 
 it('gets shared and direct messages', async (t) => {

@@ -12,8 +12,6 @@ from ._read import State, apply, state_after
 from ._routes import Routes
 from ._stream import MAX_WAITING_BYTES, AsyncStream, Inbox, is_presence
 
-MAX_BYTES_BEFORE_READ = 1 << 20  # of changes; many programs use only the state, and never iterate
-
 
 def deletion(topic: str) -> Message:
     return Message(topic, b"", retain=True)
@@ -75,8 +73,7 @@ class WatchInbox(Inbox):
         with self.changed:
             apply(self.state, message)
             self._push(message)
-            limit = MAX_WAITING_BYTES if self._was_read else MAX_BYTES_BEFORE_READ
-            if self._bytes > max(limit, 2 * self._merged_bytes):
+            if self._bytes > max(MAX_WAITING_BYTES, 2 * self._merged_bytes):
                 self._merge()
 
     def interrupt(self) -> None:

@@ -122,15 +122,23 @@ class Read(Case):
         self.expect(watch, (self.b, ""))
         self.assertGreater(int(watch.next(0).text), 15)
 
-    def test_a_watch_that_nobody_reads_keeps_little_more_than_its_state(self):
+    def test_a_watch_that_is_read_late_yields_every_change(self):
+        watch = self.client.watch(self.all)
+        changes = [(self.a, f"{n:100000}") for n in range(40)] + [(self.b, "last")]
+        for change in changes:
+            self.retain(*change)
+        until(lambda: self.b in watch.state)
+        self.expect(watch, *changes)
+
+    @mock.patch("foxmq._watch.MAX_WAITING_BYTES", 1 << 20)
+    def test_a_watch_that_nobody_reads_stays_within_its_limit(self):
         self.retain(self.b, "stays")
-        unread, read = self.client.watch(self.all), self.client.watch(self.all)
-        self.expect(read, (self.b, "stays"))
+        unread = self.client.watch(self.all)
         for n in range(40):
             self.retain(f"{self.a}/{n}", "x" * 100_000)
             self.retain(f"{self.a}/{n}", "")
         self.retain(self.c, "last")
-        until(lambda: self.c in unread.state and self.c in read.state)
+        until(lambda: self.c in unread.state)
 
         def changes(watch):
             return list(itertools.takewhile(lambda message: message.topic != self.c, watch))
@@ -143,7 +151,6 @@ class Read(Case):
             state[message.topic] = message.text
         self.assertEqual({topic: text for topic, text in state.items() if text}, {self.b: "stays"})
         self.assertLess(sum(len(message.payload) for message in kept), 1 << 20)
-        self.assertEqual(len(changes(read)), 80)
 
     def test_large_state(self):
         for batch in range(32):
