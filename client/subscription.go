@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"math"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"time"
 
@@ -222,6 +223,9 @@ func (c *Client) Subscribe(
 	config = c.secondary(config)
 	if o.worker { // it must learn of a lost permission, whatever its id
 		config.Options.Secondary = true
+	}
+	if o.durable == "" && strings.HasPrefix(filter, topic.SharePrefix) { // no later process resumes its session
+		config.Options.Yield = mqtt.YieldMessages
 	}
 
 	s.feed = mqttclient.NewSubscriber(config, feed)

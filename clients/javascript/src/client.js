@@ -1,10 +1,10 @@
 // The client puts the parts together. Its calls are described in index.d.ts.
 const check = require('./check')
 const { Claims } = require('./claims')
-const { hasCode, wrap } = require('./errors')
+const { QUOTA_EXCEEDED, hasCode, wrap } = require('./errors')
 const { Feeds, checkReadable } = require('./feeds')
 const { Link } = require('./link')
-const { Member, MemberSubscription, SessionlessMemberSubscription } = require('./member')
+const { Member, MemberSubscription, SessionlessMemberSubscription, memberName } = require('./member')
 const { Owned } = require('./owned')
 const { Publisher } = require('./publisher')
 const { Reader } = require('./reader')
@@ -59,8 +59,8 @@ class Client extends Writer {
     this.workerWarnings = new Warnings()
     /** @type {Session | undefined} */
     this.session = undefined
-    /** @type {Set<Member>} */
-    this.members = new Set()
+    /** @type {Map<string, Member>} by the end of their client IDs */
+    this.members = new Map()
 
     /** @type {Deferred<FoxMQError | undefined>} */
     this.ended = new Deferred()
@@ -120,7 +120,7 @@ class Client extends Writer {
     const shared = filter.startsWith('$share/')
     if (session && (shared || !filter.startsWith('$')) && !this.link.error) {
       const kept = shared
-        ? new MemberSubscription(this.newMember(), filter, onGap)
+        ? new MemberSubscription(this.newMember(filter), filter, onGap)
         : new SessionSubscription(this.currentSession(), filter, onGap)
       try {
         return await kept.open(kept, options)
@@ -135,7 +135,10 @@ class Client extends Writer {
     const Kind = shared ? SessionlessMemberSubscription : Subscription
     const subscription = new Kind(this.feeds, filter, onGap)
     await subscription.open(subscription, options)
-    if (refusal) this.link.report(refusal)
+
+    // A quota may have been measured for a program whose shared subscriptions need no connection.
+    if (shared && refusal?.reasonCode === QUOTA_EXCEEDED) this.feeds.warnings.warn(refusal.message)
+    else if (refusal) this.link.report(refusal)
     return subscription
   }
 
@@ -147,16 +150,20 @@ class Client extends Writer {
     return this.session
   }
 
-  /** After a refused login, it returns that member for a while. A subscription then gets the same error. */
-  newMember () {
-    for (const member of this.members) {
+  /**
+   * After a refused login, it returns that member for a while. A subscription then gets the same error.
+   * @param {string} filter
+   */
+  newMember (filter) {
+    for (const [name, member] of this.members) {
       if (member.refused) return member
-      if (member.link.error && member.link.open.size === 0) this.members.delete(member)
+      if (member.link.error && member.link.open.size === 0) this.members.delete(name)
     }
 
-    const member = new Member(this.link)
-    member.startAfter([...this.members].find(({ link }) => !link.error))
-    this.members.add(member)
+    const name = memberName(filter, this.members)
+    const member = new Member(this.feeds, name)
+    member.startAfter([...this.members.values()].find(({ link }) => !link.error))
+    this.members.set(name, member)
     return member
   }
 
@@ -243,7 +250,7 @@ class Client extends Writer {
     if (failure) this.link.report(failure)
 
     const workersClosed = [...this.workers].map((worker) => worker.close(failure))
-    const sessionsClosed = [this.session, ...this.members].map((session) => session?.link.close(error))
+    const sessionsClosed = [this.session, ...this.members.values()].map((session) => session?.link.close(error))
     await Promise.all([this.link.socketsClosed(), ...sessionsClosed, ...workersClosed])
     this.ended.resolve(failure)
   }

@@ -23,6 +23,9 @@ const TAKEN_OVER = 0x8E
 /** From this level on, a CONNECT that a node orders late cannot end a newer connection. */
 const LATE_CONNECTS_LEVEL = 9
 
+/** From this level on, nodes follow foxmq-yield. */
+const YIELD_LEVEL = 11
+
 class Link {
   /** @param {import('./settings').Settings} settings */
   constructor (settings) {
@@ -51,6 +54,8 @@ class Link {
     this.unansweredConnects = 0
     this.wasConnected = false
     this.scouting = false
+    /** Its connection may have to make room for another one of its user. */
+    this.yields = false
 
     /** @type {Deferred} */
     this.connected = new Deferred()
@@ -105,6 +110,7 @@ class Link {
     this.noteFailure(server, error)
     this.notify(this.settings.onStatus, { connected: false, server: server.name, error })
     if (!this.wasConnected) this.checkFirstLogin(error, wrongNode)
+    else if (!ready && this.isDisplacedBy(error)) throw wrap('refused', 'there is no room for its connection', error)
     else if (this.isFinal(error, wrongNode)) throw error
     return ready && performance.now() - began > MAX_PAUSE
   }
@@ -141,7 +147,7 @@ class Link {
     connection.closeSocketAfter(this.lease)
 
     if (connection.wrongNode) return { error, ready: false, wrongNode: true }
-    if (error.reasonCode === TAKEN_OVER && connection.ready && !connection.hasSession) { // a session's random ID has no twin
+    if (error.reasonCode === TAKEN_OVER && connection.ready && !connection.hasSession) { // the client's own link tells of a twin
       const mayBeOurOwn = connection.level < LATE_CONNECTS_LEVEL && this.unansweredConnects > 0
       if (!mayBeOurOwn) throw wrap('taken-over', `the client "${this.clientId}" has ended`, error)
       this.unansweredConnects = Math.min(this.unansweredConnects, this.servers.count) - 1
@@ -210,8 +216,7 @@ class Link {
     if (error.code !== 'disconnected' && !wrongNode) this.refusal = this.refusal ?? error
 
     // One node may be set up wrongly. But a further connection begins with a node that has admitted the client.
-    const allHaveFailed = this.servers.labels.every((label) => this.failures.has(label))
-    if (this.refusal && (this.isSide || allHaveFailed)) throw this.refusal
+    if (this.refusal && (this.isSide || this.allHaveFailed())) throw this.refusal
     if (wrongNode && this.allFailLike(error)) throw error
   }
 
@@ -225,6 +230,18 @@ class Link {
     return this.allFailLike(error) && typeof this.settings.password !== 'function'
   }
 
+  /**
+   * Reports whether a refusal means that the link has lost its place among its user's connections.
+   * @param {FoxMQError} error
+   */
+  isDisplacedBy ({ reasonCode }) {
+    return this.yields && reasonCode === QUOTA_EXCEEDED && this.allHaveFailed()
+  }
+
+  allHaveFailed () {
+    return this.servers.labels.every((label) => this.failures.has(label))
+  }
+
   /** @param {FoxMQError} error */
   allFailLike ({ code }) {
     return this.servers.every((label) => this.failures.get(label)?.code === code)
@@ -236,6 +253,7 @@ class Link {
     this.clientId = connection.clientId
     this.wasConnected = true
     this.failures.clear()
+    this.yields = this.settings.yields !== undefined && connection.level >= YIELD_LEVEL
 
     // Only a login that has worked shares its pauses. A first one may be refused for its client ID alone.
     if (this.isSide) this.logins = this.settings.sideLogins
@@ -279,7 +297,8 @@ class Link {
    * @param {Target} server
    */
   async scout (server) {
-    const overrides = { clientId: this.sideId('probe'), will: undefined, sessionExpiry: 0, patience: MIN_PATIENCE }
+    const yields = ['connection'] // it must displace no other
+    const overrides = { clientId: this.sideId('probe'), will: undefined, sessionExpiry: 0, yields, patience: MIN_PATIENCE }
     const scout = await this.dial(server, overrides, {
       up: (connection) => connection.disconnect(new FoxMQError('closed', 'the probe was answered'))
     })

@@ -2,12 +2,16 @@
 //
 // It has a connection of its own. A group takes messages back only when a connection ends, and on another connection the
 // unacknowledged ones would hold up all that follows. A session keeps them if the group has no other member.
+//
+// The connection yields. What waits in its session goes to the next member, such as the program after a restart. And if the
+// user needs its place in a quota, the subscription goes on without a session.
+const { createHash } = require('node:crypto')
 const { FoxMQError } = require('./errors')
 const { Feed } = require('./feeds')
 const { Fifo } = require('./fifo')
 const { Message } = require('./message')
 const { Session } = require('./session')
-const { Subscription } = require('./subscription')
+const { Subscription, momentOf } = require('./subscription')
 const { Deferred } = require('./waiting')
 
 /**
@@ -17,11 +21,55 @@ const { Deferred } = require('./waiting')
 
 const SUCCESS = 0
 
+/** Of the read messages. A node that fails cannot have lost more acknowledgements than it gets in a moment. */
+const REMEMBERED = 8192
+
+/**
+ * Returns an unused name that is the same after a restart, so that a keyed group gives the program the same keys.
+ * @param {string} filter
+ * @param {Map<string, unknown>} used
+ */
+function memberName (filter, used) {
+  for (let number = 0; ; number++) {
+    const name = createHash('sha256').update(`${number} ${filter}`).digest('hex').slice(0, 8)
+    if (!used.has(name)) return name
+  }
+}
+
+/** The latest messages that a member has acknowledged. They come again if the acknowledgement was lost. */
+class Recent {
+  constructor () {
+    /** @type {Set<string>} */
+    this.newer = new Set()
+    /** @type {Set<string>} */
+    this.older = new Set()
+  }
+
+  /** @param {Message} message */
+  has (message) {
+    const moment = momentOf(message)
+    return this.newer.has(moment) || this.older.has(moment)
+  }
+
+  /** @param {Message} message */
+  add (message) {
+    if (this.newer.size === REMEMBERED) {
+      this.older = this.newer
+      this.newer = new Set()
+    }
+    if (message.version) this.newer.add(momentOf(message))
+  }
+}
+
 /** The session of one shared subscription, with which it ends. */
 class Member extends Session {
-  /** @param {import('./link').Link} client */
-  constructor (client) {
-    super(client, { shared: true })
+  /**
+   * @param {import('./feeds').Feeds} clientFeeds
+   * @param {string} name
+   */
+  constructor (clientFeeds, name) {
+    super(clientFeeds.link, name, { shared: true, yields: ['messages', 'connection'] })
+    this.clientFeeds = clientFeeds
     /** @type {MemberSubscription | undefined} */
     this.subscription = undefined
     /** @type {Deferred} it has connected, or has ended */
@@ -46,6 +94,8 @@ class Member extends Session {
   /** @param {FoxMQError} error */
   closed (error) {
     this.tried.resolve()
+    const { subscription } = this
+    if (subscription?.begun && !subscription.ended && this.link.isDisplacedBy(error)) subscription.goOnWithoutSession(error)
     super.closed(error)
   }
 
@@ -81,7 +131,17 @@ class Member extends Session {
   unsubscribe () {} // the end of the session does that
 }
 
-class MemberSubscription extends Subscription {
+/** A member on the client's own connection, which must acknowledge each message when it arrives. */
+class SessionlessMemberSubscription extends Subscription {
+  clear () {
+    const unread = this.buffer.size
+    super.clear()
+    if (unread === 0 || this.feeds instanceof Member) return
+    process.emitWarning(`the subscription to "${this.filter}" had no session, so its unread messages are lost (${unread})`, 'FoxMQWarning')
+  }
+}
+
+class MemberSubscription extends SessionlessMemberSubscription {
   /**
    * @param {Member} member
    * @param {string} filter
@@ -90,10 +150,22 @@ class MemberSubscription extends Subscription {
   constructor (member, filter, onGap) {
     super(member, filter, onGap)
     member.subscription = this
+    this.member = member
     /** @type {Map<Message, Packet>} the unread messages that need an acknowledgement */
     this.unread = new Map()
     /** @type {Connection | undefined} it has brought them */
     this.source = undefined
+    this.recent = new Recent()
+  }
+
+  /**
+   * @param {import('./feeds').Listener} listener
+   * @param {import('..').WaitOptions} options
+   */
+  async open (listener, options) {
+    await super.open(listener, options)
+    this.link = this.member.clientFeeds.link // a read must outlast the member's link
+    return this
   }
 
   /**
@@ -107,8 +179,34 @@ class MemberSubscription extends Subscription {
     this.source = connection
 
     const message = new Message(packet)
+    if (this.recent.has(message)) {
+      connection.acknowledge(packet, SUCCESS)
+      return
+    }
+
     this.unread.set(message, packet)
     this.push(message, message.size)
+  }
+
+  /** @param {Message} message */
+  receive (message) {
+    if (!this.recent.has(message)) super.receive(message)
+  }
+
+  /**
+   * Subscribes on the client's own connection, which then gets what waits in the session.
+   * @param {FoxMQError} cause
+   */
+  goOnWithoutSession (cause) {
+    const feeds = this.member.clientFeeds
+    const loss = 'may have missed messages at QoS 0, and will lose unread ones'
+    feeds.warnings.warn(`the subscription to "${this.filter}" has given up its session; it ${loss}: ${cause.message}`)
+    if (this.onGap === feeds.link.settings.onError) this.interruption = undefined // that may end the program
+
+    this.dropUnacknowledged()
+    this.member.byFilter.clear()
+    this.feeds = feeds
+    this.cleanups.push(feeds.listen(this.filter, this))
   }
 
   /** The cluster sends these messages again, to this member or another. */
@@ -125,6 +223,7 @@ class MemberSubscription extends Subscription {
     const packet = message && this.unread.get(message)
     if (packet) {
       this.unread.delete(message)
+      this.recent.add(message)
       this.source?.acknowledge(packet, SUCCESS)
     }
     return message
@@ -135,19 +234,10 @@ class MemberSubscription extends Subscription {
     super.end()
 
     // A call of subscribe that still waits gets this error.
-    const { error, link } = this
+    const { error } = this
+    const { link } = this.member
     link.close(error instanceof FoxMQError ? error : link.errorAtServer('closed', 'the subscription is closed'))
   }
 }
 
-/** A member on the client's own connection, which must acknowledge each message when it arrives. */
-class SessionlessMemberSubscription extends Subscription {
-  clear () {
-    const unread = this.buffer.size
-    super.clear()
-    if (unread === 0) return
-    process.emitWarning(`the subscription to "${this.filter}" had no session, so its unread messages are lost (${unread})`, 'FoxMQWarning')
-  }
-}
-
-module.exports = { Member, MemberSubscription, SessionlessMemberSubscription }
+module.exports = { Member, MemberSubscription, SessionlessMemberSubscription, memberName }

@@ -34,6 +34,7 @@ declare module 'node:async_hooks' {
 }
 
 declare module 'node:crypto' {
+  function createHash(algorithm: string): { update(text: string): { digest(encoding: 'hex'): string } }
   function randomUUID(): string
 }
 

@@ -25,13 +25,13 @@ const SECONDARY_LEVEL = 9
 class Session extends Feeds {
   /**
    * @param {Link} client
-   * @param {{ shared?: boolean }} options
+   * @param {string} name ends its client ID; with a random one, no later process inherits the session
+   * @param {{ shared?: boolean, yields?: string[] }} terms
    */
-  constructor (client, { shared = false } = {}) {
-    // With a random ID, no later process inherits the session.
-    const clientId = client.sideId(`subscribe-${randomUUID().slice(0, 8)}`)
+  constructor (client, name = randomUUID().slice(0, 8), terms = {}) {
+    const clientId = client.sideId(`subscribe-${name}`)
     const { settings, servers } = client
-    super(new Link({ ...settings, servers, clientId, will: undefined, onStatus: undefined, sessionExpiry: EXPIRY, shared }))
+    super(new Link({ ...settings, servers, clientId, will: undefined, onStatus: undefined, sessionExpiry: EXPIRY, ...terms }))
 
     /** @type {import('./connection').Connection | undefined} */
     this.latest = undefined

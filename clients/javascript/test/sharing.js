@@ -90,3 +90,84 @@ it('makes one refused login for many shared subscriptions at once', async (t) =>
   await Promise.all(range(3).map((n) => client.subscribe(`$share/group/at-once/${n}`)))
   assert.equal(logins, 2)
 })
+
+it('yields a message once if its acknowledgement is lost', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const gaps = []
+  const member = await client.subscribe('$share/group/lost-ack', { onGap: (gap) => gaps.push(gap) })
+  await client.publish('lost-ack', 'first')
+  await until(() => member.buffer.size === 1)
+
+  proxy.cut()
+  assert.deepEqual(await texts(member, 1), ['first'])
+  proxy.hangUp()
+  proxy.heal()
+  await until(() => gaps.length > 0)
+  await client.publish('lost-ack', 'second')
+  assert.deepEqual(await texts(member, 1), ['second'])
+})
+
+it('first gives a successor what has waited for a dead member', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const dead = await client.subscribe('$share/group/successor')
+  proxy.cut()
+  proxy.hangUp()
+  await until(() => !dead.member.link.connection)
+
+  const restarted = await node.connect(t)
+  for (const text of BACKLOG) await restarted.publish('successor', text)
+  const successor = await restarted.subscribe('$share/group/successor')
+  await restarted.publish('successor', 'end')
+  assert.deepEqual(await texts(successor, BACKLOG.length + 1), [...BACKLOG, 'end'])
+})
+
+it('has the same IDs in a group after a restart', async (t) => {
+  async function memberIds () {
+    const client = await node.connect(t, { clientId: 'same-keys' })
+    const members = [await client.subscribe('$share/group/same-keys'), await client.subscribe('$share/group/same-keys')]
+    await client.close()
+    return members.map(({ member }) => member.link.clientId)
+  }
+
+  const first = await memberIds()
+  assert.equal(new Set(first).size, 2)
+  assert.deepEqual(await memberIds(), first)
+})
+
+/** Returns the options for a new user with room for two connections. */
+function atAQuota (username, errors) {
+  const admin = `--admin-addr=${node.admin}`
+  const password = node.command('user', 'add', '--cluster', username, '--generate-secret', admin).trim()
+  node.command('user', 'permit', '--cluster', username, '--superuser', admin)
+  node.command('quota', 'set', username, '--connections=2', admin)
+  return { username, password, onError: (error) => errors.push(error) }
+}
+
+it('makes room for a worker at a quota, and loses nothing', async (t) => {
+  const [errors, jobs, warnings] = [[], [], collectWarnings(t)]
+  const client = await node.connect(t, atAQuota('room-for-work', errors))
+  const member = await memberWithBacklog(client, 'room-for-work/orders')
+
+  await client.work('room-for-work', (job) => { jobs.push(job.text) }, { filter: 'room-for-work/jobs' })
+  await client.publish('room-for-work/jobs', 'job')
+  await client.publish('room-for-work/orders', 'end')
+  assert.deepEqual(await texts(member, BACKLOG.length - 1), [...BACKLOG.slice(2), 'end'])
+  await until(() => jobs.length === 1)
+
+  assert.match(warnings.join(), /has given up its session/)
+  assert.deepEqual(errors, [])
+})
+
+it('makes room for another program at a quota, while a read waits', async (t) => {
+  const errors = []
+  collectWarnings(t)
+  const options = atAQuota('room-for-others', errors)
+  const client = await node.connect(t, options)
+  const reads = []
+  for (const name of range(2)) reads.push(texts(await client.subscribe(`$share/group/room-for-others/${name}`), 1))
+
+  const other = await node.connect(t, options)
+  for (const name of range(2)) await other.publish(`room-for-others/${name}`, name)
+  assert.deepEqual(await Promise.all(reads), [['0'], ['1']])
+  assert.deepEqual(errors, [])
+})

@@ -24,6 +24,7 @@ from ._servers import Servers, describe, key_of
 
 MIN_LEVEL = 8
 LATE_CONNECT_LEVEL = 9  # from here on, an attempt that was given up cannot take over a later one
+YIELD_LEVEL = 11  # from here on, nodes follow foxmq-yield
 
 # Seconds for each step of a handshake. They double with each round over the servers, in case all are slow.
 FIRST_PATIENCE = 2
@@ -41,6 +42,10 @@ CATCH_UP = 1  # the seconds that a node gets to notice a quorum that another has
 # The codes of CONNACK that say nothing against the client: unspecified, unavailable, busy, quota, moved, too fast.
 TEMPORARY = (0x80, 0x83, 0x88, 0x89, 0x97, 0x9C, 0x9D, 0x9F)
 NO_MQTT_5 = (0x01, 0x84)
+
+
+class Displaced(Refused):
+    """A connection that yields has lost its place among its user's connections."""
 
 
 class Part:
@@ -98,6 +103,10 @@ class Link:
             self._stopped = True
             self._task.cancel()
 
+    @property
+    def has_ended(self) -> bool:
+        return self._task.done()
+
     async def wait(self) -> None:
         """Return when the link has stopped."""
         await asyncio.wait([self._task])
@@ -127,7 +136,7 @@ class Link:
             await self._reconnect()
         except Exception as error:
             cause = network_error(error, "")
-            if self._was_connected:
+            if self._was_connected and not isinstance(cause, Displaced):
                 log.error("%s has stopped: %s", self._title(), cause)
             settle(self._ready, cause)
             self._on_failure(cause)
@@ -203,8 +212,9 @@ class Link:
     async def _is_worth_trying(self, server: Server, attempts: int) -> bool:
         """Probe a server under another client ID, which leaves the present connection alone."""
         client_id = f"{self.options.client_id}/probe-{secrets.token_hex(4)}" if self.has_own_id else ""
+        options = dataclasses.replace(self.side_options(client_id), yields=("connection",))  # it must displace no other
         try:
-            connection = await self._open(server, self.side_options(client_id), attempts)
+            connection = await self._open(server, options, attempts)
         except WrongNode:
             return False
         except Error as error:
@@ -221,6 +231,10 @@ class Link:
         if not self._was_connected:
             self._first_login_failed(error)
             return
+
+        has_yielded = self.options.yields and self.level >= YIELD_LEVEL and error.code == packets.QUOTA_EXCEEDED
+        if has_yielded and self._servers.all_have_failed():
+            raise Displaced(error.cause, error.server, error.code)
 
         # A load balancer may choose another node next time, and a function may have a better password.
         may_pass = isinstance(error, WrongNode) or callable(self.options.password)
@@ -361,7 +375,7 @@ class Link:
     def _connection_failed(self, server: Server, error: Error) -> None:
         self._servers.forget_failures()
         self._servers.failures(server)[server.address] = error
-        if error.code == packets.TAKEN_OVER and not self.options.session_expiry:  # a session's random ID has no twin
+        if error.code == packets.TAKEN_OVER and not self.options.session_expiry:  # the client's own connection tells of a twin
             if self.level >= LATE_CONNECT_LEVEL or not self._unanswered:
                 cause = f"another process has connected with the client ID {self.options.client_id!r}; give each its own"
                 raise TakenOver(cause, error.server, error.code)

@@ -2,6 +2,9 @@
 
 It has a connection of its own. A group takes messages back only when a connection ends, and on another connection the
 unacknowledged ones would hold up all that follows. A session keeps them if the group has no other member.
+
+The connection yields. What waits in its session goes to the next member, such as the program after a restart. And if the
+user needs its place in a quota, the subscription goes on without a session.
 """
 
 from __future__ import annotations
@@ -11,18 +14,39 @@ from typing import NamedTuple
 
 from ._connection import Connection
 from ._errors import Closed, Error, log
-from ._link import Link
+from ._link import Displaced, Link
 from ._loop import Loop
 from ._message import Message, size_of
 from ._packets import Packet
 from ._routes import DIRECT, Listener, Route, Routes
-from ._subscription import GAP, SubscriptionInbox
+from ._subscription import GAP, Moment, SubscriptionInbox, moment_of
+
+REMEMBERED = 8192  # read messages; a node that fails cannot have lost more acknowledgements than it gets in a moment
 
 
 class Delivery(NamedTuple):
     message: Message
     connection: Connection
     packet_id: int
+
+
+class Recent:
+    """The latest messages that a member has acknowledged. They come again if the acknowledgement was lost."""
+
+    def __init__(self) -> None:
+        self._newer: set[Moment] = set()
+        self._older: set[Moment] = set()
+
+    def __contains__(self, message: Message) -> bool:
+        moment = moment_of(message)
+        return moment in self._newer or moment in self._older
+
+    def add(self, message: Message) -> None:
+        if len(self._newer) == REMEMBERED:
+            self._older = self._newer
+            self._newer = set()
+        if message.position:
+            self._newer.add(moment_of(message))
 
 
 class MemberRoutes(Routes):
@@ -52,17 +76,40 @@ class MemberRoutes(Routes):
         self._inbox.drop_unacknowledged()
         super().disconnected()
 
+    def ended(self, error: Error) -> None:
+        if isinstance(error, Displaced) and self._routes:
+            self._routes.clear()
+            self._inbox.go_on_without_session(error)
+        super().ended(error)
+
     def _leave(self, route: Route) -> None:
         self._link.stop()
 
 
-class MemberInbox(SubscriptionInbox):
-    def __init__(self, loop: Loop, link: Link, filter: str) -> None:
+class SessionlessMemberInbox(SubscriptionInbox):
+    """A member on the client's own connection, which must acknowledge each message when it arrives."""
+
+    has_session = False
+
+    def end(self, error: Error) -> None:
+        with self.changed:
+            unread = sum(message is not GAP for message in self._queue)
+            super().end(error)
+        if unread and isinstance(error, Closed) and not self.has_session:
+            log.warning("the subscription to %s had no session, so its unread messages are lost (%d)", self.filter, unread)
+
+
+class MemberInbox(SessionlessMemberInbox):
+    has_session = True
+
+    def __init__(self, loop: Loop, link: Link, client_routes: Routes, filter: str) -> None:
         routes = MemberRoutes(link, self)
         link.parts = [routes]
         super().__init__(routes, filter)
         self._loop = loop
         self._link = link
+        self._client_routes = client_routes
+        self._recent = Recent()  # guarded by changed
         self._unread: deque[Delivery] = deque()  # the messages of the queue that need an acknowledgement; guarded by changed
         self._read: deque[Delivery] = deque()  # the program adds to it, and the loop acknowledges
 
@@ -73,9 +120,24 @@ class MemberInbox(SubscriptionInbox):
     def hold(self, delivery: Delivery) -> None:
         """Take a message at QoS 1. The cluster limits how many are unacknowledged."""
         with self.changed:
-            if not self.error:
+            if delivery.message in self._recent:
+                delivery.connection.acknowledge(delivery.packet_id)
+            elif not self.error:
                 self._unread.append(delivery)
                 self._push(delivery.message)
+
+    def deliver(self, message: Message) -> None:
+        with self.changed:
+            if message not in self._recent:
+                super().deliver(message)
+
+    def go_on_without_session(self, cause: Error) -> None:
+        """Subscribe on the client's own connection, which then gets what waits in the session."""
+        log.warning("the subscription to %s has given up its session, and will lose unread messages: %s", self.filter, cause)
+        self.drop_unacknowledged()
+        self.has_session = False
+        self._routes = self._client_routes
+        self._routes.add(self.filter, self)
 
     def drop_unacknowledged(self) -> None:
         """The cluster sends these messages again, to this member or another."""
@@ -93,6 +155,7 @@ class MemberInbox(SubscriptionInbox):
     def _pop(self) -> Message:
         message = super()._pop()
         if self._unread and self._unread[0].message is message:
+            self._recent.add(message)
             self._read.append(self._unread.popleft())
             if len(self._read) == 1:  # otherwise the loop is on its way
                 self._loop.post(self._acknowledge_read)
@@ -102,14 +165,3 @@ class MemberInbox(SubscriptionInbox):
         while self._read:
             delivery = self._read.popleft()
             delivery.connection.acknowledge(delivery.packet_id)
-
-
-class SessionlessMemberInbox(SubscriptionInbox):
-    """A member on the client's own connection, which must acknowledge each message when it arrives."""
-
-    def end(self, error: Error) -> None:
-        with self.changed:
-            unread = sum(message is not GAP for message in self._queue)
-            super().end(error)
-        if unread and isinstance(error, Closed):
-            log.warning("the subscription to %s had no session, so its unread messages are lost (%d)", self.filter, unread)

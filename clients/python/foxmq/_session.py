@@ -6,6 +6,8 @@ On the client's own connection, a session would also store each read, and a back
 from __future__ import annotations
 
 import dataclasses
+import hashlib
+import itertools
 import secrets
 from typing import Callable
 
@@ -15,7 +17,7 @@ from ._link import Link
 from ._loop import Loop, now
 from ._member import MemberInbox, SessionlessMemberInbox
 from ._message import Message, Position
-from ._packets import NOT_AUTHORIZED, Packet
+from ._packets import NOT_AUTHORIZED, QUOTA_EXCEEDED, Packet
 from ._routes import SHARED, SNAPSHOT, Request, Route, Routes
 from ._subscription import Moment, SubscriptionInbox, moment_of
 
@@ -140,6 +142,7 @@ class Session:
         self._client_routes = client_routes
         self._routes: Routes | None = None
         self._latest: Link | None = None
+        self._members: dict[str, Link] = {}  # by the end of their client IDs
         self._failure: Error | None = None  # of the latest login
         self._failed_at = 0.0
 
@@ -168,28 +171,40 @@ class Session:
 
     def _inbox_in_session(self, filter: str) -> SubscriptionInbox:
         if filter.startswith(SHARED):
-            return MemberInbox(self._loop, self._new_link(self._login_failed), filter)
+            name = self._member_name(filter)
+            self._members[name] = self._new_link(name, ("messages", "connection"), self._member_failed)
+            return MemberInbox(self._loop, self._members[name], self._client_routes, filter)
 
         if not self._routes:
-            link = self._new_link(self._session_failed)
+            # With a random ID, no later process inherits the session.
+            link = self._new_link(secrets.token_hex(4), (), self._session_failed)
             self._routes = SessionRoutes(link)
             link.parts = [self._routes]
             link.begin()
         return SessionInbox(self._routes, filter)
 
-    def _new_link(self, on_failure: Callable[[Error], None]) -> Link:
+    def _member_name(self, filter: str) -> str:
+        """Return an unused name that is the same after a restart, so that a keyed group gives the program the same keys."""
+        self._members = {name: link for name, link in self._members.items() if not link.has_ended}
+        names = (hashlib.sha256(f"{number} {filter}".encode()).hexdigest()[:8] for number in itertools.count())
+        return next(name for name in names if name not in self._members)
+
+    def _new_link(self, name: str, yields: tuple[str, ...], on_failure: Callable[[Error], None]) -> Link:
         if self._failure and now() - self._failed_at < RETRY_AFTER:
             raise Refused(self._failure.cause, self._failure.server, self._failure.code)
 
-        # With a random ID, no later process inherits the session.
-        client_id = f"{self._client.options.client_id}/subscribe-{secrets.token_hex(4)}" if self._client.has_own_id else ""
-        options = dataclasses.replace(self._client.side_options(client_id), session_expiry=EXPIRY)
+        client_id = f"{self._client.options.client_id}/subscribe-{name}" if self._client.has_own_id else ""
+        options = dataclasses.replace(self._client.side_options(client_id), session_expiry=EXPIRY, yields=yields)
         self._latest = Link(self._loop, options, on_failure)
         return self._latest
 
     def _login_failed(self, error: Error) -> None:
         self._failure = error
         self._failed_at = now()
+
+    def _member_failed(self, error: Error) -> None:
+        if error.code != QUOTA_EXCEEDED:  # that gets no address banned, and the session does not yield
+            self._login_failed(error)
 
     def _session_failed(self, error: Error) -> None:
         self._routes = None

@@ -1,9 +1,12 @@
 """Shared subscriptions."""
 
 import asyncio
+import queue
+from unittest import mock
 
 import foxmq
 import foxmq.aio
+from foxmq._session import SessionInbox
 from harness import BRIEF, PATIENCE, Case, node, until
 
 WINDOW = 64  # the node sends a member this many unacknowledged messages
@@ -103,3 +106,82 @@ class Share(Case):
         logins = []
         asyncio.run(subscribe_all())
         self.assertEqual(logins[1:], ["wrong"])
+
+    def test_a_message_whose_acknowledgement_is_lost_comes_once(self):
+        member = self.client.subscribe(self.group)
+        self.other.publish(self.a, "0")
+        until(lambda: member._async._inbox._queue)
+        with mock.patch.object(member._async._inbox, "_acknowledge_read", member._async._inbox._read.clear):
+            self.expect(member, *self.numbered(1))
+        self.proxy.reset()
+
+        until(lambda: member.gaps == 1)
+        self.other.publish(self.a, "1")
+        self.expect(member, *self.numbered(1, 2))
+
+    def kill_a_member(self, group, **options):
+        client = self.connect(self.proxy.address, **options)
+        member = client.subscribe(group)
+        self.proxy.refusing = True
+        self.proxy.reset()
+        until(lambda: not member._async._inbox._link.connection)
+        client.close()
+
+    def test_a_successor_first_gets_what_has_waited_for_a_dead_member(self):
+        self.kill_a_member(self.group)
+        for message in self.numbered(BACKLOG):
+            self.other.publish(*message)
+
+        successor = self.connect().subscribe(self.group)
+        self.other.publish(self.a, str(BACKLOG))
+        self.expect(successor, *self.numbered(BACKLOG + 1))
+
+    def test_a_restarted_program_has_the_same_id_in_its_group(self):
+        def member_ids():
+            with self.connect(client_id=self.name) as client:
+                return [client.subscribe(self.group)._async._inbox._link.options.client_id for _ in range(2)]
+
+        first = member_ids()
+        self.assertEqual(len(set(first)), 2)
+        self.assertEqual(member_ids(), first)
+
+
+class AtAQuota(Case):
+    """The user has room for two connections."""
+
+    def setUp(self):
+        super().setUp()
+        self.group = f"$share/group/{self.a}"
+        password = node().administer("user", "add", "--cluster", self.name, "--generate-secret").strip()
+        node().administer("user", "permit", "--cluster", self.name, "--superuser")
+        node().administer("quota", "set", self.name, "--connections=2")
+        self.login = {"username": self.name, "password": password}
+        self.limited = self.connect(**self.login)
+
+    def test_a_member_makes_room_and_loses_nothing(self):
+        member = self.limited.subscribe(self.group)
+        messages = [(self.a, str(n)) for n in range(BACKLOG + 1)]
+        for message in messages[:-1]:
+            self.other.publish(*message)
+        self.expect(member, *messages[:2])
+
+        jobs = queue.Queue()
+        self.limited.work(self.name, jobs.put, filter=self.b)
+        self.other.publish(self.b, "job")
+        self.other.publish(*messages[-1])
+        self.assertEqual(jobs.get(timeout=PATIENCE).text, "job")
+        self.expect(member, *messages[2:])
+
+    def test_a_member_makes_room_for_another_program(self):
+        member = self.limited.subscribe(self.group)
+        self.connect(**self.login).publish(self.a, "x")
+        self.expect(member, (self.a, "x"))
+
+    def test_other_subscriptions_get_their_session_after_a_member_was_refused(self):
+        members = [self.limited.subscribe(f"{self.group}/{n}") for n in range(2)]
+        plain = self.limited.subscribe(self.b)
+        self.assertIsInstance(plain._async._inbox, SessionInbox)
+
+        for n, member in enumerate(members):
+            self.other.publish(f"{self.a}/{n}", "x")
+            self.expect(member, (f"{self.a}/{n}", "x"))
