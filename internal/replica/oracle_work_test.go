@@ -341,6 +341,8 @@ func (o *slowWork) disconnect(c *slowClient, blamed uint64, interrupted bool) {
 		first := !seen[j.lane]
 		seen[j.lane] = true
 		before := *j
+		keeps := func(m *slowMember) bool { return m.client == c && m.lane == j.lane && m.KeepJobs }
+		kept := interrupted && slices.ContainsFunc(o.members, keeps)
 		if first && j.number < blamed {
 			asks := func(m *slowMember) bool { return m.client == c && m.lane == j.lane && m.Details }
 			beside := func(other *slowJob) bool { return other != j && other.lane == j.lane }
@@ -357,14 +359,13 @@ func (o *slowWork) disconnect(c *slowClient, blamed uint64, interrupted bool) {
 			}
 			o.giveBack(j, command.JobDisconnected)
 		} else {
-			if j.number < blamed {
+			if j.number < blamed && !kept {
 				o.pardon(j)
 			}
 			o.giveBack(j, 0)
 		}
 
-		keeps := func(m *slowMember) bool { return m.client == c && m.lane == j.lane && m.KeepJobs }
-		if interrupted && slices.ContainsFunc(o.members, keeps) {
+		if kept {
 			j.rejecters, j.rested = before.rejecters, before.rested
 			j.keptFor, j.wakes = c, o.running+30*second
 			o.renewIsolation(j)

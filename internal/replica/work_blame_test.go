@@ -75,6 +75,25 @@ func TestAJobThatCrashesAfterItsCompanyHasFinishedIsADeadLetter(t *testing.T) {
 	}
 }
 
+func TestAKeptJobUsesUpNoPardon(t *testing.T) {
+	w := newCrashWorkshop(t, level.ShortIsolation, 2, 2)
+	w.do(&command.SetQueue{Name: "q", Settings: command.QueueSettings{Attempts: 2}})
+	w.do(crash(2))
+	w.awaitJob()
+	w.wantAssigned(3)
+
+	// Worker 3 restarts before its node notices the crash. The blamed job is its younger one.
+	w.do(&command.Connect{Connection: 4, ClientID: "3"})
+	w.do(detailed(4))
+	w.wantAssigned(4, 4)
+
+	w.finish(4, 1)
+	w.publish()
+	if got := w.awaitJob(); got != 5 {
+		t.Errorf("the job has run alone for %v s, want 5", got)
+	}
+}
+
 func TestAJobRunsAloneAlthoughItsWorkerReturnsLate(t *testing.T) {
 	w := newCrashWorkshop(t, level.ShortIsolation, 1, 3)
 	w.do(&command.SetQueue{Name: "q", Settings: command.QueueSettings{Attempts: 2}})

@@ -89,7 +89,10 @@ func (m *Machine) failOldestJobs(s *session, unsent uint64, isBack bool) {
 			continue
 		}
 		if blamed[j.lane] {
-			j.pardon() // it may be the cause, and must wait longer for an empty worker
+			// It may be the cause, and must wait longer for an empty worker. A kept job gets no such chance.
+			if !isBack || !m.work.mayKeep(j) {
+				j.pardon()
+			}
 			continue
 		}
 
