@@ -126,8 +126,8 @@ func TestARefreshReplacesALocalValueOnlyIfTheRemoteOneHasChanged(t *testing.T) {
 
 func TestTheOldestTrackedValueMakesRoom(t *testing.T) {
 	f, term := withOwner(t)
-	renew := func(id uint64) effect.Outcome {
-		c := &command.Import{Name: cloud.Name, Term: term, Tracked: id, IfChanged: true}
+	bring := func(id uint64, renewed bool) effect.Outcome {
+		c := &command.Import{Name: cloud.Name, Term: term, Tracked: id, IfChanged: renewed}
 		c.Message.Payload = []byte("x")
 		outcome := f.table.CheckImport(c, f.Next(owner))
 		if outcome == effect.Applied {
@@ -137,10 +137,12 @@ func TestTheOldestTrackedValueMakesRoom(t *testing.T) {
 	}
 
 	for id := uint64(bridges.MaxTracked + 1); id > 0; id-- {
-		renew(id)
+		bring(id, false)
 	}
-	parttest.Equal(t, "the second oldest", renew(bridges.MaxTracked), effect.Repeated)
-	parttest.Equal(t, "the oldest", renew(bridges.MaxTracked+1), effect.Applied)
+
+	// The renewal of a forgotten value must not push out the next one.
+	parttest.Equal(t, "the oldest", bring(bridges.MaxTracked+1, true), effect.Applied)
+	parttest.Equal(t, "the second oldest", bring(bridges.MaxTracked, true), effect.Repeated)
 }
 
 func TestWithoutMemoryBridgesWorkButDoNotGrow(t *testing.T) {

@@ -55,6 +55,11 @@ func (all *Table) track(b *bridge, c *command.Import) {
 		most = len(b.tracked)
 	}
 
+	// In a renewal, the forgotten topic could be the next one to come, and so on for all of them.
+	if _, known := b.tracked[c.Tracked]; !known && c.IfChanged && len(b.tracked) >= most {
+		return
+	}
+
 	all.step.Meter.Count(c.Message.Size(), limit.BytePrice)
 	b.tracked[c.Tracked] = tracked{shortHash(c.Message.Payload), all.step.Index}
 	if len(b.tracked) > most {
