@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica/command"
 )
@@ -27,4 +28,10 @@ func (h *handshake) yields() command.Yields {
 		return 0
 	}
 	return h.wantedYields
+}
+
+// closeDisplaced closes a connection that has yielded its place. The reason string tells that from a
+// full session, which has the same code but has lost messages.
+func (c *client) closeDisplaced() {
+	c.closeExplained(cause.UserFull, mqtt.QuotaExceeded, explanation{reason: mqtt.Displaced})
 }

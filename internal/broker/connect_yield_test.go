@@ -53,7 +53,7 @@ func TestAConnectionYieldsItsPlace(t *testing.T) {
 			k.refusesAlice("probe", yields)
 
 			worker := k.join("worker", mqtt.V5, alice)
-			member.gets("DISCONNECT 97", "closed")
+			member.gets("DISCONNECT 97 "+mqtt.Displaced, "closed")
 			k.refusesAlice("member", yields)
 			k.refusesAlice("fourth")
 
@@ -77,6 +77,22 @@ func TestAConnectionKeepsItsPlaceUnlessItYieldsIt(t *testing.T) {
 			k.refusesAlice("worker")
 		})
 	}
+}
+
+func TestARefusedConnectionYieldsNoPlaceOfItsNamesake(t *testing.T) {
+	playAtTwoConnections(t, level.Yields, false, func(k *kit) {
+		quota := &command.SetQuota{User: "alice", Limits: limit.AllAmounts(command.SameQuota)}
+		quota.Limits[limit.PoolSessions] = 0
+		k.operate(quota)
+
+		for _, id := range []string{"first", "second"} {
+			k.join(id, mqtt.V5, as("alice", "a"))
+			k.refusesAlice(id, yielding(mqtt.YieldConnection))
+		}
+		third := k.dial("third", mqtt.V5)
+		third.connect(as("alice", "a"))
+		third.gets("CONNACK 97", "closed")
+	})
 }
 
 func TestYieldedMessagesReachTheNextMemberInOrder(t *testing.T) {

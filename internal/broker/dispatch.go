@@ -284,7 +284,7 @@ func (d *dispatcher) closeEnded(e *effect.Effect, why *cause.Cause) {
 	case e.Forbidden:
 		c.closeForbidden()
 	case e.Displaced:
-		c.close(cause.UserFull)
+		c.closeDisplaced()
 	case e.Kind == effect.Superseded:
 		c.closeTakenOver()
 	default:

@@ -38,8 +38,8 @@ func (all *sessions) indexYielding(s *session, sign int) {
 	}
 }
 
-// displace ends the account's latest yielding connection if the CONNECT would exceed its quota. The
-// argument old is the session that the CONNECT replaces, or nil.
+// displace ends the account's latest yielding connection if the CONNECT would exceed its quota. That
+// would not help above a lowered quota. The argument old is the session that the CONNECT replaces, or nil.
 func (m *Machine) displace(a *account.Account, c *command.Connect, old *session, res *effect.Result) {
 	list := m.sessions.yielding[a]
 	if len(list) == 0 || c.Yields&command.YieldsConnection != 0 {
@@ -47,7 +47,7 @@ func (m *Machine) displace(a *account.Account, c *command.Connect, old *session,
 	}
 
 	replacesOwn := old.heldBy(a) && old.connected
-	isFull := a.HasQuota() && a.Held(limit.PoolConnections) >= a.Quota(limit.PoolConnections)
+	isFull := a.HasQuota() && a.Held(limit.PoolConnections) == a.Quota(limit.PoolConnections)
 	if replacesOwn || !isFull {
 		return
 	}

@@ -44,6 +44,17 @@ func TestAConnectionYieldsAtItsUsersQuota(t *testing.T) {
 	}
 }
 
+func TestNoConnectionYieldsInVainAboveALoweredQuota(t *testing.T) {
+	w := newTown(t, level.Yields, func(*limit.Limits) {})
+	w.guest("ann")
+	member := w.enter("ann", command.Connect{Yields: command.YieldsConnection})
+	w.do(quotaOf("ann", limit.PoolConnections, 1))
+
+	if admitted := w.guest("ann").admitted; admitted || !w.Connected(member.id) {
+		t.Errorf("the newcomer is admitted: %v; the member is connected: %v", admitted, w.Connected(member.id))
+	}
+}
+
 func TestYieldsWaitForTheirLevel(t *testing.T) {
 	w := newTown(t, level.Yields-1, func(*limit.Limits) {})
 	v := w.resident("ann")

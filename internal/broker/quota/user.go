@@ -60,8 +60,8 @@ type User struct {
 	open    int            // connections, with a limited rate also those that ended within burst; guarded by Users.mu
 	clients map[string]int // connections by client id, if the user has a name; guarded by Users.mu
 
-	yielding  map[string]func() // closes the connection of a client id that yields; guarded by Users.mu
-	displaced map[string]bool   // the client ids that have yielded, and no longer count; guarded by Users.mu
+	yielding  map[uint64]Entrant // the connections that yield, by number; guarded by Users.mu
+	displaced map[string]bool    // the client ids that have yielded, and no longer count; guarded by Users.mu
 
 	granted Limits // the limits that the last login has set; guarded by Users.mu
 	limits  atomic.Pointer[Limits]
@@ -135,6 +135,7 @@ type Entrant struct {
 	User    account.Holder
 	Shown   string // the user's name as operators may see it
 	Client  string
+	Number  uint64 // of the connection
 	Granted Limits
 	Yield   func() // if set, it closes the connection when another one of the user needs its place
 }
@@ -163,66 +164,72 @@ func (us *Users) enter(e Entrant) (u *User, yield func()) {
 	u.granted = e.Granted
 	u.limits.Store(us.limitsOf(e.User.Name, e.Granted))
 
-	if !u.hasRoomFor(e.Client) && e.Yield == nil {
+	excess := u.excessWith(e.Client)
+	if excess == 1 && e.Yield == nil { // one place would not help above a lowered limit
 		yield = u.displace()
 	}
-	if !u.hasRoomFor(e.Client) { // the limit may have been lowered
-		return nil, yield
+	if excess > 0 && yield == nil {
+		return nil, nil
 	}
 
 	u.open++
 	if e.User.Name != "" {
-		u.clients[e.Client]++
-		u.setYield(e.Client, e.Yield)
+		u.add(e)
 	}
 	us.byUser[e.User] = u
 	return u, yield
 }
 
-// hasRoomFor reports whether the limit allows a connection with the client id. The caller holds Users.mu.
-func (u *User) hasRoomFor(client string) bool {
+// excessWith returns by how much a connection with the client id would exceed the limit, or 0. The
+// caller holds Users.mu.
+func (u *User) excessWith(client string) int {
 	most := u.limits.Load().Connections
 	isCounted := u.clients[client] > 0 && !u.displaced[client]
-	return most == 0 || isCounted || len(u.clients)-len(u.displaced) < most
+	if most == 0 || isCounted {
+		return 0
+	}
+	return max(0, len(u.clients)-len(u.displaced)+1-most)
 }
 
-// setYield records whether the latest connection of a client id yields. The caller holds Users.mu.
-func (u *User) setYield(client string, yield func()) {
-	delete(u.displaced, client)
-	if yield == nil {
-		delete(u.yielding, client)
+// add counts a connection of a user with a name. The caller holds Users.mu.
+func (u *User) add(e Entrant) {
+	u.clients[e.Client]++
+	delete(u.displaced, e.Client)
+	if e.Yield == nil {
 		return
 	}
 
 	if u.yielding == nil {
-		u.yielding = map[string]func(){}
+		u.yielding = map[uint64]Entrant{}
 		u.displaced = map[string]bool{}
 	}
-	u.yielding[client] = yield
+	u.yielding[e.Number] = e
 }
 
-// displace stops counting a client that yields, and returns its Yield, or nil if there is none. A client
-// id with two connections stays, since the other one would go on uncounted. The caller holds Users.mu.
+// displace stops counting a connection that yields, and returns its Yield, or nil if there is none. A
+// client id with two connections stays, since the other one would go on uncounted. The caller holds
+// Users.mu.
 func (u *User) displace() (yield func()) {
-	for client, yield := range u.yielding {
-		if u.clients[client] == 1 {
-			delete(u.yielding, client)
-			u.displaced[client] = true
-			return yield
+	for number, e := range u.yielding {
+		if u.clients[e.Client] == 1 {
+			delete(u.yielding, number)
+			u.displaced[e.Client] = true
+			return e.Yield
 		}
 	}
 	return nil
 }
 
 // Leave stops counting a connection that Enter has counted. The clock is that of User.Overdraw.
-func (us *Users) Leave(u *User, client string, clock func() int64) {
+func (us *Users) Leave(u *User, client string, number uint64, clock func() int64) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
+	delete(u.yielding, number)
 	if u.clients[client] > 1 {
 		u.clients[client]--
 	} else {
 		delete(u.clients, client)
-		u.setYield(client, nil)
+		delete(u.displaced, client)
 	}
 	if u.LimitsRate() { // the rate must outlast the connection, or each reconnect would allow another burst
 		us.uncountLater(u, clock)
