@@ -238,9 +238,9 @@ class Connection {
    * Ends the connection in good order. The observer hears of it first, because this passes claims on.
    * @param {FoxMQError} error
    */
-  disconnect (error, unstarted = false) {
+  disconnect (error, unstarted = false, endsSession = true) {
     this.end(error)
-    this.command({ type: 'disconnect', unstarted })
+    this.command({ type: 'disconnect', unstarted, endsSession })
   }
 
   /**

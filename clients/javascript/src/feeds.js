@@ -19,6 +19,7 @@ const { Warnings } = require('./warnings')
  * @property {() => void} [live] asks for unordered messages too, and says that they come from now on
  * @property {boolean} [resyncs] it begins again if the node may have withheld messages, after a change of permissions
  * @property {boolean} [begun] it has had a snapshot
+ * @property {boolean} [takesTurns] of all such listeners of a filter, only one gets each message
  */
 
 const LIVE = { 'foxmq-order': '1', 'foxmq-sender': '1' }
@@ -276,7 +277,14 @@ class Feed {
   /** @param {Message} message */
   deliver (message) {
     if (isNotice(message.topic)) apply(this.notices, message)
-    for (const listener of this.active) listener.receive(message)
+
+    let chosen
+    for (const listener of this.active) {
+      if (listener.takesTurns && chosen) continue
+      if (listener.takesTurns) chosen = listener
+      listener.receive(message)
+    }
+    if (chosen && this.active.delete(chosen)) this.active.add(chosen) // it goes to the back
   }
 
   /** @param {number} index */

@@ -56,6 +56,8 @@ class Link {
     this.scouting = false
     /** Its connection may have to make room for another one of its user. */
     this.yields = false
+    /** Whether close does that. */
+    this.endsSession = true
 
     /** @type {Deferred} */
     this.connected = new Deferred()
@@ -405,7 +407,7 @@ class Link {
 
       for (const connection of this.open) {
         connection.closeSocketAfter(connection.error ? 0 : 2 * GRACE)
-        connection.disconnect(error, unstarted)
+        connection.disconnect(error, unstarted, this.endsSession)
       }
     }
     await this.socketsClosed()

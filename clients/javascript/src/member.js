@@ -6,7 +6,7 @@
 // The connection yields. What waits in its session goes to the next member, such as the program after a restart. And if the
 // user needs its place in a quota, the subscription goes on without a session.
 const { createHash } = require('node:crypto')
-const { FoxMQError } = require('./errors')
+const { FoxMQError, hasCode } = require('./errors')
 const { Feed } = require('./feeds')
 const { Fifo } = require('./fifo')
 const { Message } = require('./message')
@@ -20,6 +20,9 @@ const { Deferred } = require('./waiting')
  */
 
 const SUCCESS = 0
+
+/** Is in the reason with which a node closes a connection that has yielded its place. */
+const DISPLACED = 'foxmq-yield:'
 
 /** Of the read messages. A node that fails cannot have lost more acknowledgements than it gets in a moment. */
 const REMEMBERED = 8192
@@ -70,6 +73,7 @@ class Member extends Session {
   constructor (clientFeeds, name) {
     super(clientFeeds.link, name, { shared: true, yields: ['messages', 'connection'] })
     this.clientFeeds = clientFeeds
+    this.link.endsSession = !this.link.clientId // an earlier process may have left messages in it
     /** @type {MemberSubscription | undefined} */
     this.subscription = undefined
     /** @type {Deferred} it has connected, or has ended */
@@ -156,6 +160,7 @@ class MemberSubscription extends SessionlessMemberSubscription {
     /** @type {Connection | undefined} it has brought them */
     this.source = undefined
     this.recent = new Recent()
+    this.takesTurns = true
   }
 
   /**
@@ -164,6 +169,7 @@ class MemberSubscription extends SessionlessMemberSubscription {
    */
   async open (listener, options) {
     await super.open(listener, options)
+    this.member.link.endsSession = true
     this.link = this.member.clientFeeds.link // a read must outlast the member's link
     return this
   }
@@ -194,14 +200,23 @@ class MemberSubscription extends SessionlessMemberSubscription {
   }
 
   /**
+   * A program that works at its quota must not get an error for making room there, since that may end it.
+   * @param {FoxMQError} cause
+   */
+  tellGap (cause) {
+    const { link, warnings } = this.member.clientFeeds
+    const isQuiet = cause.message.includes(DISPLACED) && this.onGap === link.settings.onError
+    if (isQuiet) warnings.warn(`messages at QoS 0 on "${this.filter}" may be missing: ${cause.message}`)
+    else super.tellGap(cause)
+  }
+
+  /**
    * Subscribes on the client's own connection, which then gets what waits in the session.
    * @param {FoxMQError} cause
    */
   goOnWithoutSession (cause) {
     const feeds = this.member.clientFeeds
-    const loss = 'may have missed messages at QoS 0, and will lose unread ones'
-    feeds.warnings.warn(`the subscription to "${this.filter}" has given up its session; it ${loss}: ${cause.message}`)
-    if (this.onGap === feeds.link.settings.onError) this.interruption = undefined // that may end the program
+    feeds.warnings.warn(`the subscription to "${this.filter}" has given up its session, and will lose unread messages: ${cause.message}`)
 
     this.dropUnacknowledged()
     this.member.byFilter.clear()
@@ -236,6 +251,7 @@ class MemberSubscription extends SessionlessMemberSubscription {
     // A call of subscribe that still waits gets this error.
     const { error } = this
     const { link } = this.member
+    if (hasCode(error, 'refused')) link.endsSession = true // another attempt would fail too
     link.close(error instanceof FoxMQError ? error : link.errorAtServer('closed', 'the subscription is closed'))
   }
 }

@@ -11,7 +11,7 @@ const { Vitals } = require('./vitals')
  * @typedef {{ code: import('..').ErrorCode, text: string, reasonCode?: number, unanswered?: boolean, wrongNode?: boolean }} Ending
  * @typedef {{ type: 'ready' | 'packet', packet: Packet } | { type: 'written', id: number } |
  *   { type: 'stalled' | 'recovered' | 'dropped' } | { type: 'end', ending: Ending }} Report
- * @typedef {{ type: 'write', bytes: Uint8Array, id?: number } | { type: 'disconnect', unstarted: boolean } |
+ * @typedef {{ type: 'write', bytes: Uint8Array, id?: number } | { type: 'disconnect', unstarted: boolean, endsSession: boolean } |
  *   { type: 'abandon' }} Command
  *
  * @typedef {object} Dial
@@ -120,7 +120,7 @@ class Transport {
       return
     }
 
-    if (command.type === 'disconnect') this.sayGoodbye(command.unstarted, { sessionExpiryInterval: 0 })
+    if (command.type === 'disconnect') this.sayGoodbye(command.unstarted, command.endsSession ? { sessionExpiryInterval: 0 } : {})
     this.state = 'ended'
     this.vitals.liveFor(0)
   }

@@ -171,3 +171,38 @@ it('makes room for another program at a quota, while a read waits', async (t) =>
   assert.deepEqual(await Promise.all(reads), [['0'], ['1']])
   assert.deepEqual(errors, [])
 })
+
+it('takes turns after two members have made room', async (t) => {
+  const warnings = collectWarnings(t)
+  const options = atAQuota('two-make-room', [])
+  node.command('quota', 'set', 'two-make-room', '--connections=3', `--admin-addr=${node.admin}`)
+  const client = await node.connect(t, options)
+  const members = [await client.subscribe('$share/group/two-make-room'), await client.subscribe('$share/group/two-make-room')]
+
+  for (const other of [await node.connect(t, options), await node.connect(t, options)]) await other.get('two-make-room')
+  await until(() => client.feeds.byFilter.get('$share/group/two-make-room')?.active.size === 2)
+  for (const text of range(4)) await client.publish('two-make-room', text)
+
+  const got = await Promise.all(members.map((member) => texts(member, 2)))
+  assert.deepEqual(got.flat().sort(), range(4))
+  assert.match(warnings.join(), /messages at QoS 0 on .* may be missing/)
+})
+
+it('leaves an inherited backlog if subscribe is aborted', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t, { clientId: 'inheriting' })
+  const dead = await client.subscribe('$share/group/inheriting')
+  proxy.cut()
+  proxy.hangUp()
+  await until(() => !dead.member.link.connection)
+
+  const restarted = await node.connect(t, { clientId: 'inheriting' })
+  await restarted.publish('inheriting', 'waits')
+  const abort = new AbortController()
+  const aborted = restarted.subscribe('$share/group/inheriting', { signal: abort.signal })
+  const [member] = restarted.members.values()
+  member.link.observers.add({ up: () => abort.abort() })
+  await assert.rejects(aborted, { code: 'aborted' })
+  await member.link.socketsClosed()
+
+  assert.deepEqual(await texts(await restarted.subscribe('$share/group/inheriting'), 1), ['waits'])
+})

@@ -177,9 +177,9 @@ class Connection:
         with contextlib.suppress(OSError):
             self._paho.flush()
 
-    async def disconnect(self, code: int, user: Pairs) -> None:
-        """Send a DISCONNECT that ends the session, and give the node time to read it."""
-        self.say_goodbye(code, user, SessionExpiryInterval=0)
+    async def disconnect(self, code: int, user: Pairs, ends_session: bool) -> None:
+        """Send a DISCONNECT, and give the node time to read it."""
+        self.say_goodbye(code, user, SessionExpiryInterval=0 if ends_session else None)
         try:
             await asyncio.wait([self.ended], timeout=GOODBYE_TIMEOUT)
         finally:

@@ -72,6 +72,7 @@ class Link:
         self.connection: Connection | None = None
         self.level = 0  # of the cluster
         self.goodbye: tuple[int, Pairs] = (packets.SUCCESS, ())  # the code and the properties of DISCONNECT
+        self.ends_session = True  # when it stops
 
         self._loop = loop
         self._servers = Servers(options.servers)
@@ -147,7 +148,7 @@ class Link:
             for connection in self._abandoned:
                 connection.close()
             if last:
-                await last.disconnect(*self.goodbye)
+                await last.disconnect(*self.goodbye, self.ends_session)
 
     async def _reconnect(self) -> None:
         """Try the servers in turn. Raise an error that another attempt would not mend."""
@@ -275,7 +276,7 @@ class Link:
                 self._unanswered += 1
 
             # DISCONNECT withdraws the will. After a cancellation no attempt follows, so it also ends the session.
-            if isinstance(error, asyncio.CancelledError):
+            if isinstance(error, asyncio.CancelledError) and self.ends_session:
                 connection.say_goodbye(SessionExpiryInterval=0)
             else:
                 connection.say_goodbye()

@@ -13,7 +13,7 @@ from collections import deque
 from typing import NamedTuple
 
 from ._connection import Connection
-from ._errors import Closed, Error, log
+from ._errors import Closed, Error, Refused, log
 from ._link import Displaced, Link
 from ._loop import Loop
 from ._message import Message, size_of
@@ -105,6 +105,7 @@ class MemberInbox(SessionlessMemberInbox):
     def __init__(self, loop: Loop, link: Link, client_routes: Routes, filter: str) -> None:
         routes = MemberRoutes(link, self)
         link.parts = [routes]
+        link.ends_session = not link.has_own_id  # an earlier process may have left messages in it
         super().__init__(routes, filter)
         self._loop = loop
         self._link = link
@@ -112,6 +113,10 @@ class MemberInbox(SessionlessMemberInbox):
         self._recent = Recent()  # guarded by changed
         self._unread: deque[Delivery] = deque()  # the messages of the queue that need an acknowledgement; guarded by changed
         self._read: deque[Delivery] = deque()  # the program adds to it, and the loop acknowledges
+
+    async def open(self) -> None:
+        await super().open()
+        self._link.ends_session = True
 
     async def close(self, cancelled: bool = False) -> None:
         await super().close(cancelled)
@@ -148,6 +153,9 @@ class MemberInbox(SessionlessMemberInbox):
             self._bytes = sum(map(size_of, self._queue))
 
     def end(self, error: Error) -> None:
+        if isinstance(error, Refused):  # another attempt would fail too
+            self._link.ends_session = True
+
         self.drop_unacknowledged()
         self._acknowledge_read()  # ahead of DISCONNECT
         super().end(error)

@@ -203,7 +203,8 @@ class Session:
         self._failed_at = now()
 
     def _member_failed(self, error: Error) -> None:
-        if error.code != QUOTA_EXCEEDED:  # that gets no address banned, and the session does not yield
+        # A refusal at a quota gets no address banned, and ordinary subscriptions may still get a place.
+        if error.code != QUOTA_EXCEEDED:
             self._login_failed(error)
 
     def _session_failed(self, error: Error) -> None:

@@ -136,6 +136,16 @@ class Share(Case):
         self.other.publish(self.a, str(BACKLOG))
         self.expect(successor, *self.numbered(BACKLOG + 1))
 
+    def test_a_subscribe_that_times_out_leaves_an_inherited_backlog(self):
+        self.kill_a_member(self.group, client_id=self.name)
+        self.other.publish(self.a, "0")
+
+        restarted = self.connect(client_id=self.name)
+        with mock.patch("foxmq._member.MemberRoutes._subscribe"):
+            self.assertRaises(foxmq.Timeout, restarted.subscribe, self.group, timeout=BRIEF)
+        until(lambda: all(link.has_ended for link in restarted._async._session._members.values()))
+        self.expect(restarted.subscribe(self.group), *self.numbered(1))
+
     def test_a_restarted_program_has_the_same_id_in_its_group(self):
         def member_ids():
             with self.connect(client_id=self.name) as client:
