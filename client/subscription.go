@@ -359,8 +359,9 @@ func (s *Subscription) Close() { s.cancel() }
 // Done returns a channel that is closed when the subscription has ended and its handler
 // has returned. After Close, a Durable subscription first waits until the cluster has ordered its
 // acknowledgements, for 2 seconds at most. A dialled client's Work that has finished a job after Close,
-// or without a connection, waits up to 30 seconds for a node that takes the acknowledgement. Other
-// subscriptions have only sent them, so a queue's job can come again if the node fails just then.
+// or without a connection, waits up to 30 seconds for a node that takes the acknowledgement. If it has had
+// no connection since Close, it waits only until it has tried each server. Other subscriptions have only
+// sent them, so a queue's job can come again if the node fails just then.
 func (s *Subscription) Done() <-chan struct{} { return s.done }
 
 // Err returns nil while the subscription is active. Afterwards it returns why the

@@ -80,8 +80,10 @@ type Subscriber struct {
 
 	subscribing sync.Mutex             // held during a SUBSCRIBE
 	joined      atomic.Pointer[Client] // the latest connection whose SUBSCRIBE has been granted
-	rejoined    pace.Signal            // raised when that changes
+	failures    atomic.Int64           // with Feed.KeepJobs: how many connections and attempts have ended since
+	attempted   pace.Signal            // raised when joined or failures changes
 	stopping    atomic.Bool            // see StopTakingJobs
+	wasOnline   atomic.Bool            // it has had a connection since stopping was set
 
 	created bool // a connection has found no session; owned by the goroutine that reconnects
 
@@ -130,8 +132,15 @@ func NewSubscriber(config DialConfig, feed Feed) *Subscriber {
 	s := &Subscriber{
 		config: config, feed: feed, persistent: config.Options.SessionExpiry > 0, cancel: cancel,
 		ready: make(chan struct{}), over: make(chan struct{}), arrived: pace.NewSignal(), room: pace.NewSignal(),
-		open: map[uint16]*Received{}, next: bookmark{from: feed.From}, rejoined: pace.NewSignal(),
+		open: map[uint16]*Received{}, next: bookmark{from: feed.From}, attempted: pace.NewSignal(),
 	}
+	if feed.KeepJobs {
+		s.config.Retry = func(err error, reached bool) bool {
+			s.noteFailure()
+			return config.retries(err, reached)
+		}
+	}
+
 	o := config.Options
 	o.Ping = true
 	o.ManualAck = true
@@ -502,8 +511,7 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	if err := s.sendSubscribe(ctx, c); err != nil {
 		return err
 	}
-	s.joined.Store(c)
-	s.rejoined.Raise()
+	s.noteJoined(c)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,7 +1,11 @@
 package client_test
 
 import (
+	"context"
+	"net"
 	"slices"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -98,6 +102,58 @@ func TestAStoppingWorkerAsksOnlyForItsKeptJobs(t *testing.T) {
 			synctest.Wait()
 			if !slices.Equal(got, want) {
 				t.Errorf("level %s: got %q, want %q", level, got, want)
+			}
+		})
+	}
+}
+
+func TestOnlyAWorkerThatWasStoppedOnlineWaitsForAServerToComeBack(t *testing.T) {
+	for _, stoppedOnline := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			var send func(mqtt.Packet)
+			config := scripted(mqtt.UserProperties(nil).Add("foxmq-level", "10"),
+				func(p mqtt.Packet, reply func(mqtt.Packet)) {
+					switch p := p.(type) {
+					case *mqtt.Subscribe:
+						send = reply
+						reply(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{mqtt.Success}})
+					case *mqtt.Unsubscribe:
+						reply(&mqtt.Unsuback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{mqtt.Success}})
+					}
+				})
+
+			// Three servers are down for two rounds.
+			const servers = 3
+			var refusals atomic.Int64
+			dial := config.Dial
+			config.Servers = func() []client.Dialer { return slices.Repeat([]client.Dialer{dial}, servers) }
+			config.Dial = func(ctx context.Context) (net.Conn, error) {
+				if refusals.Add(-1) >= 0 {
+					return nil, syscall.ECONNREFUSED
+				}
+				return dial(ctx)
+			}
+
+			feed := to("$queue/q/jobs", 1)
+			feed.KeepJobs = true
+			s := client.NewSubscriber(config, feed)
+			defer s.Close()
+			<-s.Ready()
+			if stoppedOnline {
+				s.StopTakingJobs()
+			}
+
+			refusals.Store(2 * servers)
+			send(&mqtt.Disconnect{Code: mqtt.ServerShuttingDown})
+			synctest.Wait()
+			s.AwaitKeptJobs(time.Now())
+
+			want := int64(servers)
+			if stoppedOnline {
+				want = 2*servers + 1
+			}
+			if attempts := 2*servers - refusals.Load(); attempts != want {
+				t.Errorf("stopped online %v: it has waited for %d attempts, want %d", stoppedOnline, attempts, want)
 			}
 		})
 	}

@@ -11,7 +11,8 @@ import (
 
 // A worker that is told to stop finishes its job, and its server may fail meanwhile. The cluster
 // then keeps the job for it. So the worker stays subscribed, also on later connections, until the
-// cluster has the job's acknowledgement.
+// cluster has the job's acknowledgement. But a program that is stopped during an outage expects to
+// end, so it does not wait for a server to come back.
 
 const (
 	keepJobsProperty = "foxmq-keep-jobs"
@@ -29,13 +30,46 @@ func (s *Subscriber) StopTakingJobs() {
 	if !s.feed.KeepJobs {
 		return
 	}
-	s.stopping.Store(true)
+	s.beginStop()
 
 	s.subscribing.Lock()
 	defer s.subscribing.Unlock()
 	if c := s.joined.Load(); c != nil && c.level() >= stoppingLevel {
 		_ = s.sendSubscribe(context.Background(), c) // after a failure it is an ordinary worker, or reconnects
 	}
+}
+
+func (s *Subscriber) beginStop() {
+	s.stopping.Store(true)
+	if c := s.joined.Load(); c != nil && c.Err() == nil {
+		s.wasOnline.Store(true)
+	}
+}
+
+func (s *Subscriber) noteJoined(c *Client) {
+	s.failures.Store(0)
+	s.joined.Store(c)
+	if s.stopping.Load() {
+		s.wasOnline.Store(true)
+	}
+	s.attempted.Raise()
+}
+
+func (s *Subscriber) noteFailure() {
+	s.failures.Add(1)
+	s.attempted.Raise()
+}
+
+// isStoppedInOutage reports whether the Subscriber has had no connection since it was told to stop,
+// and has tried each server in vain.
+func (s *Subscriber) isStoppedInOutage() bool {
+	servers := 1
+	if s.config.Servers != nil {
+		servers = len(s.config.Servers())
+	}
+
+	attempts := int(s.failures.Load()) - 1 // the first failure was the end of the connection
+	return !s.wasOnline.Load() && attempts >= servers
 }
 
 // askToKeepJobs adds Feed.KeepJobs to a SUBSCRIBE.
@@ -56,17 +90,18 @@ func (s *Subscriber) askToKeepJobs(c *Client, p *mqtt.Subscribe) {
 }
 
 // AwaitKeptJobs is called before Close by a worker whose last acknowledgement, at the given time,
-// may have been lost. It returns when Next has that job again, or the cluster does not keep it.
+// may have been lost. It returns when Next has that job again, or the cluster does not keep it. It
+// also returns if the worker was stopped in an outage.
 func (s *Subscriber) AwaitKeptJobs(acknowledged time.Time) {
 	if !s.feed.KeepJobs {
 		return
 	}
-	s.stopping.Store(true)
+	s.beginStop()
 
 	ctx, cancel := context.WithDeadline(context.Background(), acknowledged.Add(moveTime))
 	defer cancel()
 
-	for ctx.Err() == nil && !pace.Closed(s.over) {
+	for ctx.Err() == nil && !pace.Closed(s.over) && !s.isStoppedInOutage() {
 		// After SUBACK, kept jobs come before the answer to the next ordered request.
 		c := s.joined.Load()
 		if c == nil || c.level() < keptJobsLevel || c.Unsubscribe(ctx, probeFilter) == nil {
@@ -74,7 +109,7 @@ func (s *Subscriber) AwaitKeptJobs(acknowledged time.Time) {
 		}
 
 		select {
-		case <-s.rejoined:
+		case <-s.attempted:
 		case <-s.over:
 		case <-ctx.Done():
 		}

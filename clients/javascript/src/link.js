@@ -8,7 +8,7 @@ const { Call, Deferred, ignore, onAbort, startTimeout } = require('./waiting')
 
 /**
  * @typedef {import('./servers').Target} Target
- * @typedef {import('./connection').Observer & { closed?: (error: FoxMQError) => void }} Observer
+ * @typedef {import('./connection').Observer & { unreachable?: () => void, closed?: (error: FoxMQError) => void }} Observer
  */
 
 const PASSWORD_TIMEOUT = 30000
@@ -51,6 +51,8 @@ class Link {
     /** @type {FoxMQError | undefined} the first, before there was a connection */
     this.refusal = undefined
     this.logins = new Logins()
+    /** Since the latest connection. */
+    this.failedAttempts = 0
     this.unansweredConnects = 0
     this.wasConnected = false
     this.scouting = false
@@ -73,6 +75,11 @@ class Link {
   /** Whether it serves a worker or a session, and is not the client's own. */
   get isSide () {
     return Boolean(this.settings.jobs || this.settings.sessionExpiry)
+  }
+
+  /** Whether each server has been tried in vain since the latest connection. */
+  get isUnreachable () {
+    return this.failedAttempts >= this.servers.count
   }
 
   start () {
@@ -114,6 +121,9 @@ class Link {
     if (!this.wasConnected) this.checkFirstLogin(error, wrongNode)
     else if (!ready && this.isDisplacedBy(error)) throw wrap('refused', 'there is no room for its connection', error)
     else if (this.isFinal(error, wrongNode)) throw error
+
+    if (!ready) this.failedAttempts++
+    if (this.isUnreachable) this.observers.forEach((observer) => observer.unreachable?.())
     return ready && performance.now() - began > MAX_PAUSE
   }
 
@@ -256,6 +266,7 @@ class Link {
     this.wasConnected = true
     this.failures.clear()
     this.yields = this.settings.yields !== undefined && connection.level >= YIELD_LEVEL
+    this.failedAttempts = 0
 
     // Only a login that has worked shares its pauses. A first one may be refused for its client ID alone.
     if (this.isSide) this.logins = this.settings.sideLogins

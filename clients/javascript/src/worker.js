@@ -78,6 +78,8 @@ class Worker {
     /** @type {Promise<void> | undefined} resolves when the last request to send no more jobs has been answered */
     this.left = undefined
     this.stopping = false
+    /** It has had a connection since it was told to stop. */
+    this.wasOnlineInStop = false
     this.controller = new AbortController()
     /** @type {Deferred} */
     this.joined = new Deferred()
@@ -189,12 +191,23 @@ class Worker {
     this.unconfirmed.add(key)
     sleep(KEPT_TIME, undefined, { ref: false }).then(() => this.giveUp(key))
     if (this.stoppingOn) this.confirm(this.stoppingOn)
+    this.giveUpIfUnreachable()
+  }
+
+  unreachable () {
+    this.giveUpIfUnreachable()
+  }
+
+  /** A program that is stopped during an outage expects to end, so it does not wait for a node to come back. */
+  giveUpIfUnreachable () {
+    if (!this.stopping || this.wasOnlineInStop || !this.link.isUnreachable) return
+    for (const key of [...this.unconfirmed]) this.giveUp(key)
   }
 
   /** @param {string} key */
   giveUp (key) {
     if (this.unconfirmed.has(key) && this.stopping && this.keepsJobs && !this.link.error) {
-      const cause = `no node has confirmed the end of its jobs within ${KEPT_TIME / 1000} s`
+      const cause = 'no node has confirmed the end of its jobs'
       this.warnings.warn(`a worker of the queue "${this.queue}" stops, but ${cause}, so they may run again`)
     }
     this.forgetUnconfirmed([key])
@@ -291,6 +304,8 @@ class Worker {
    * @param {boolean} mayStay
    */
   async takeNoMore (connection, mayStay) {
+    this.wasOnlineInStop = true
+
     const hasJobs = this.running.size + this.unconfirmed.size > 0
     if (mayStay && hasJobs) await this.subscribeToKeptJobs(connection)
     if (connection.error) return
@@ -390,6 +405,7 @@ class Worker {
     // The level may have risen since the node has named it.
     if (connection && !this.stopping) this.left = this.takeNoMore(connection, connection.level >= KEPT_JOBS_LEVEL)
     this.stopping = true
+    this.giveUpIfUnreachable()
     this.advance()
   }
 

@@ -207,6 +207,47 @@ it('warns when a stopping worker gives up its acknowledgements', async (t) => {
   assert.match(warnings.join(), /"unconfirmed" stops.*may run again/)
 })
 
+/** Starts a job that waits for a gate, and cuts its worker's connection. */
+async function cutDuringJob (t, name, proxy, options) {
+  const client = await node.connect(t, options)
+  const gate = new Deferred()
+  const worker = await client.work(name, () => gate.promise, { filter: name })
+  await client.publish(name, 'long')
+  await until(() => worker.running.size > 0)
+  await client.get(name) // the handler has begun by then
+
+  proxy.cut()
+  await until(() => !worker.link.connection)
+  return { worker, gate }
+}
+
+it('waits for no node if it is stopped in an outage', async (t) => {
+  const proxy = await node.proxy(t)
+  const warnings = collectWarnings(t)
+  const { worker, gate } = await cutDuringJob(t, 'stopped-in-outage', proxy, { servers: proxy.address })
+  await until(() => worker.link.failedAttempts > 0)
+
+  const stopped = worker.stop()
+  gate.resolve()
+  await until(() => worker.running.size === 0)
+  assert.match(warnings.join(), /"stopped-in-outage" stops.*may run again/)
+  await stopped
+})
+
+it('reports the job of a worker that is stopped in a move', async (t) => {
+  const proxy = await node.proxy(t)
+  const move = new Deferred()
+  const password = () => proxy.down ? move.promise : node.login.password
+  const { worker, gate } = await cutDuringJob(t, 'stopped-in-move', proxy, { servers: [proxy.address, node.address], password })
+
+  const stopped = worker.stop()
+  gate.resolve()
+  await until(() => worker.running.size === 0)
+  move.resolve(node.login.password)
+  await stopped
+  await untilEmpty('stopped-in-move')
+})
+
 it('leaves the queue of a node that does not keep the jobs of a stopping worker', async (t) => {
   const proxy = await node.proxy(t)
   const answers = []

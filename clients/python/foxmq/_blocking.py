@@ -409,7 +409,8 @@ class Worker(Blocking):
     def stop(self, *, timeout: float | None = None) -> None:
         """Take no more jobs, and wait for the running ones, by default without a limit. In a handler, do not wait.
 
-        If the node fails meanwhile, wait up to 30 seconds for another that takes their acknowledgements.
+        If the node fails meanwhile, wait up to 30 seconds for another that takes their acknowledgements. If the worker has
+        no connection already, wait only until each server has been tried.
         After the time-out, the unfinished jobs return to the queue, although their handlers go on.
         """
         block(self._async.stop(timeout=timeout))

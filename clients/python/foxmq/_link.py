@@ -60,6 +60,9 @@ class Part:
     def disconnected(self) -> None:
         """The connection has ended, and with it its requests and subscriptions."""
 
+    def unreachable(self) -> None:
+        """Each server has been tried in vain since then."""
+
     def ended(self, error: Error) -> None:
         """No further connection will follow."""
 
@@ -80,9 +83,15 @@ class Link:
         self._refusal: Error | None = None  # the first, before there was a connection
         self._on_failure = on_failure
         self._was_connected = False
+        self._failed_attempts = 0  # since the latest connection
         self._stopped = False
         self._unanswered = 0  # CONNECTs that were given up, and that a node may still order
         self._abandoned: set[Connection] = set()
+
+    @property
+    def is_unreachable(self) -> bool:
+        """Whether each server has been tried in vain since the latest connection."""
+        return self._failed_attempts >= len(self._servers)
 
     def begin(self) -> None:
         """Connect in the background. The parts hear of the outcome."""
@@ -169,6 +178,7 @@ class Link:
                     connection = await self._open(server, self.options, attempts)
             except Error as error:
                 self._attempt_failed(server, error)
+                self._count_failure()
                 if not self._servers.has_further_address:  # often only one of IPv4 and IPv6 works
                     await self._pause(attempts)
             else:
@@ -241,6 +251,12 @@ class Link:
         may_pass = isinstance(error, WrongNode) or callable(self.options.password)
         if isinstance(error, Denied) and not may_pass and self._servers.all_deny():
             raise error
+
+    def _count_failure(self) -> None:
+        self._failed_attempts += 1
+        if self.is_unreachable:
+            for part in self.parts:
+                part.unreachable()
 
     def _first_login_failed(self, error: Error) -> None:
         if self.options.session_expiry and error.code == packets.QUOTA_EXCEEDED:
@@ -356,6 +372,7 @@ class Link:
         self.connection = connection
         self._server = server
         self._was_connected = True
+        self._failed_attempts = 0
         for part in self.parts:
             part.connected(connection)
         settle(self._ready, None)

@@ -106,6 +106,7 @@ class Jobs(Part):
 
         self._begun = False
         self._stopping = False
+        self._was_online_in_stop = False  # it has had a connection since it was told to stop
         self._keeps_jobs = False  # the cluster keeps the worker's jobs if its node fails
         self._stopping_on: Connection | None = None  # the latest connection on which it gets only those
         self._waiting: deque[Delivery] = deque()
@@ -140,6 +141,7 @@ class Jobs(Part):
             self._take_no_more(connection, may_stay=self._link.level >= KEPT_JOBS_LEVEL)
         self._stopping = True
         self._return_waiting()
+        self._give_up_if_unreachable()
         self._advance()
 
     async def stop(self) -> None:
@@ -177,6 +179,9 @@ class Jobs(Part):
         lost = {delivery.connection for delivery in self._running.values()}
         delay = KEPT_SECONDS if self._keeps_jobs else 0
         asyncio.get_running_loop().call_later(delay, self._signal_returned, lambda connection: connection in lost)
+
+    def unreachable(self) -> None:
+        self._give_up_if_unreachable()
 
     def ended(self, error: Error) -> None:
         if not self._running:
@@ -252,6 +257,8 @@ class Jobs(Part):
                 self._stopping_on = connection
                 self._confirm(connection)
 
+        if not connection.error:
+            self._was_online_in_stop = True
         if may_stay and (self._running or self._unconfirmed):
             # With the name alone, this cannot create a queue that was removed.
             connection.subscribe(f"$queue/{self._queue}", [*LIVE, ("foxmq-job", "1"), (KEEP_JOBS, "only")], answered)
@@ -353,10 +360,17 @@ class Jobs(Part):
         asyncio.get_running_loop().call_later(KEPT_SECONDS, self._give_up, key)
         if self._stopping_on and not self._stopping_on.error:
             self._confirm(self._stopping_on)
+        self._give_up_if_unreachable()
+
+    def _give_up_if_unreachable(self) -> None:
+        """A program that is stopped during an outage expects to end, so it does not wait for a node to come back."""
+        if self._stopping and not self._was_online_in_stop and self._link.is_unreachable:
+            for key in list(self._unconfirmed):
+                self._give_up(key)
 
     def _give_up(self, key: Hashable) -> None:
         if key in self._unconfirmed and self._stopping and self._keeps_jobs and not self.stopped.is_set():
-            cause = f"no node has confirmed the end of its jobs within {KEPT_SECONDS} s"
+            cause = "no node has confirmed the end of its jobs"
             self._warnings.warn(f"a worker of the queue {self._queue!r} stops, but {cause}, so they may run again")
         self._forget_unconfirmed([key])
 

@@ -1,4 +1,5 @@
 import contextlib
+import dataclasses
 import json
 import pickle
 import queue
@@ -203,6 +204,39 @@ class Work(Case):
             self.proceed.set()
             stopped.result(PATIENCE)
         self.assertIn("may run again", str(logs.output))
+
+    def test_worker_that_is_stopped_in_an_outage_waits_for_no_node(self):
+        worker = self.work(self.client, self.block)
+        self.add("1")
+        self.expect_jobs("1")
+
+        with self.proxy.outage(self.client), mock.patch("foxmq._worker.KEPT_SECONDS", 10 * PATIENCE):
+            until(lambda: not worker._async._jobs._link.connection)
+            with self.assertLogs("foxmq", "WARNING") as logs:
+                stopped = background(worker.stop)
+                self.proceed.set()
+                stopped.result(PATIENCE)
+        self.assertIn("may run again", str(logs.output))
+
+    def test_worker_that_is_stopped_in_a_move_reports_its_job(self):
+        client = self.connect([self.proxy.address, node().mqtt])
+        worker = self.work(client, self.block)
+        jobs = worker._async._jobs
+        self.add("1")
+        self.expect_jobs("1")
+
+        # The password function holds the move up until the job has ended.
+        def password():
+            until(lambda: jobs._stopping and not jobs._running)
+            return node().password
+
+        jobs._link.options = dataclasses.replace(jobs._link.options, password=password)
+        self.proxy.cut()
+        until(lambda: not jobs._link.connection)
+        stopped = background(worker.stop)
+        self.proceed.set()
+        stopped.result(PATIENCE)
+        self.expect_empty_queue()
 
     def test_stopping_worker_leaves_the_queue_of_an_older_node(self):
         self.proxy.rewrite = lambda data: data.replace(b"only", b"ONLY")  # refused, as release 0.5.0 refuses "only"
