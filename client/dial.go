@@ -79,7 +79,8 @@ type DialOptions struct {
 // better. It never returns ErrStopped.
 //
 // A server that refuses the login twice in a row gets it again only after a pause, which grows to 30
-// seconds, so that it does not ban the host. New calls meanwhile fail with that refusal.
+// seconds, so that it does not ban the host. New calls meanwhile fail with that refusal. The pause ends
+// when GetPassword replaces a password that was refused twice.
 //
 // The keep alive is 10 seconds, so each message must reach the node within 15. If the uplink is too
 // slow for that, the error names the keep alive; split the message.

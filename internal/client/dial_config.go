@@ -221,7 +221,7 @@ func (d *DialConfig) open(ctx context.Context, o *Options) (*Client, error) {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
 
-	report, err := o.Logins.enter(ctx, d.loginKey(conn, o))
+	report, err := o.Logins.enter(ctx, d.loginKey(conn, o), login.Password)
 	if err != nil {
 		conn.Close()
 		return nil, err

@@ -25,6 +25,9 @@ const (
 // a server refuses. One connection tries the login while the others wait for the answer. During the
 // pause after a refusal, they get that refusal without sending CONNECT.
 //
+// A password that is refused twice in a row is stale, and a new one ends the pause. A function that
+// makes a new one each time has no stale password, so its refusals keep their pauses.
+//
 // The zero value is ready for use by several goroutines.
 type Logins struct {
 	mu  sync.Mutex
@@ -43,7 +46,9 @@ type login struct {
 	attempt  chan struct{} // closed when the attempt under way has ended; nil if there is none
 	accepted bool
 
-	refusal     error // the latest, or nil
+	refusal     error  // the latest, or nil
+	password    string // that of the latest refusal
+	stale       bool   // the refusal before it had the same password
 	pausedUntil time.Time
 	pauses      pace.Backoff
 }
@@ -59,7 +64,7 @@ func isOffence(err error) bool {
 
 // enter returns an error if a connection must not send its CONNECT. Otherwise the caller must pass
 // the result of its login to report. A nil Logins allows everything.
-func (l *Logins) enter(ctx context.Context, key loginKey) (report func(error), err error) {
+func (l *Logins) enter(ctx context.Context, key loginKey, password string) (report func(error), err error) {
 	ignore := func(error) {}
 	if l == nil {
 		return ignore, nil
@@ -78,12 +83,13 @@ func (l *Logins) enter(ctx context.Context, key loginKey) (report func(error), e
 		l.mu.Lock()
 	}
 
+	renewed := known.stale && password != known.password
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case known.accepted:
 		return ignore, nil
-	case time.Now().Before(known.pausedUntil):
+	case time.Now().Before(known.pausedUntil) && !renewed:
 		return nil, known.refusal
 	case known.attempt != nil: // the server is slow, so its last answer counts
 		return ignore, known.refusal
@@ -91,7 +97,7 @@ func (l *Logins) enter(ctx context.Context, key loginKey) (report func(error), e
 
 	known.attempt = make(chan struct{})
 	l.all[key] = known
-	return func(err error) { l.note(key, known, err) }, nil
+	return func(err error) { l.note(key, known, password, err) }, nil
 }
 
 // find returns what is known of a login, which may be nothing. The caller holds mu.
@@ -107,7 +113,7 @@ func (l *Logins) find(key loginKey) *login {
 }
 
 // note ends an attempt with its result.
-func (l *Logins) note(key loginKey, known *login, err error) {
+func (l *Logins) note(key loginKey, known *login, password string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -120,6 +126,8 @@ func (l *Logins) note(key loginKey, known *login, err error) {
 		if known.refusal != nil {
 			known.pausedUntil = time.Now().Add(known.pauses.Next())
 		}
+		known.stale = known.refusal != nil && password == known.password
+		known.password = password
 		known.refusal = err
 		l.forgetUnused()
 	}

@@ -19,6 +19,7 @@ import (
 // doorman is a server that takes a moment to check a password, and counts its refusals.
 type doorman struct {
 	accepts  func(clientID string) bool
+	password string
 	refusals atomic.Int64
 	logins   client.Logins
 }
@@ -35,7 +36,7 @@ func (d *doorman) dial(context.Context) (net.Conn, error) {
 
 		time.Sleep(100 * time.Millisecond)
 		answer := &mqtt.Connack{ReceiveMaximum: 1}
-		if !d.accepts(first.(*mqtt.Connect).ClientID) {
+		if login := first.(*mqtt.Connect); !d.accepts(login.ClientID) || string(login.Password) != d.password {
 			d.refusals.Add(1)
 			answer.Code = mqtt.BadUserNameOrPassword
 		}
@@ -119,6 +120,38 @@ func TestRefusedCallsFailAtOnceAndSpareTheChosenID(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestANewPasswordEndsThePauseOnlyAfterAStaleOne(t *testing.T) {
+	for name, test := range map[string]struct {
+		refused func() string
+		want    mqtt.ReasonCode
+	}{
+		"stale":         {func() string { return "stale" }, mqtt.Success},
+		"new each time": {rand.Text, mqtt.BadUserNameOrPassword},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			server := &doorman{accepts: func(string) bool { return true }, password: "renewed"}
+			logIn := func(password string) error {
+				config := server.config("")
+				config.Options.Username = "robot"
+				config.Options.GetPassword = func(context.Context) (string, error) { return password, nil }
+				p := client.NewPublisher(config)
+				defer p.Close()
+				return p.Connected(t.Context())
+			}
+
+			for range 9 {
+				logIn(test.refused())
+			}
+			if n := server.refusals.Load(); n != 2 {
+				t.Errorf("%s: %d refusals, want 2", name, n)
+			}
+			if err := logIn("renewed"); refusalCode(err) != test.want {
+				t.Errorf("%s: got %v, want %v", name, err, test.want)
+			}
+		})
+	}
 }
 
 func refusalCode(err error) mqtt.ReasonCode {

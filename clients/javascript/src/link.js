@@ -51,6 +51,8 @@ class Link {
     /** @type {FoxMQError | undefined} the first, before there was a connection */
     this.refusal = undefined
     this.logins = new Logins()
+    /** @type {Buffer | undefined} that of the latest attempt */
+    this.sentPassword = undefined
     /** Since the latest connection. */
     this.failedAttempts = 0
     this.unansweredConnects = 0
@@ -133,6 +135,7 @@ class Link {
    * @param {number} patience
    */
   async use (server, patience) {
+    await this.logins.lookForNewPassword(server.label, () => this.askPassword())
     const report = await this.logins.enter(server.label)
     if (!report) return undefined
 
@@ -152,7 +155,7 @@ class Link {
     }
 
     const error = await connection.ended.promise
-    report(connection.wrongNode ? {} : error) // trust.toml's refusal counts towards no ban
+    report(connection.wrongNode ? {} : error, this.sentPassword) // trust.toml's refusal counts towards no ban
     if (connection.unanswered) this.unansweredConnects++
 
     // Closing the socket passes the claims on, so the next connection first gets time to resume them.
@@ -194,6 +197,7 @@ class Link {
     }
     if (this.error) return this.error
 
+    this.sentPassword = password
     const connection = new Connection(server, { ...this.settings, ...overrides, password }, observer)
     this.open.add(connection)
     connection.socketClosed.promise.then(() => this.open.delete(connection))

@@ -1,10 +1,20 @@
 // Keeps a client from getting its host banned, by repeating a login that a server has begun to refuse.
+//
+// A password that is refused twice in a row is stale, and a new one ends the pause. A function that makes a new one each
+// time has no stale password, so its refusals keep their pauses.
+const { isDeepStrictEqual } = require('node:util')
 const { BAD_PASSWORD, NOT_AUTHORIZED } = require('./errors')
 const { Deferred, after } = require('./waiting')
 
 /**
  * Takes the outcome of a login, which is nothing if it was accepted. Only the first call counts.
- * @typedef {(failure?: { reasonCode?: number }) => void} Report
+ * @typedef {(failure?: { reasonCode?: number }, password?: Buffer) => void} Report
+ *
+ * @typedef {object} Pause
+ * @property {number} length
+ * @property {number} end
+ * @property {Buffer} [password] that of the refusal
+ * @property {number} askAt when to look for a new password
  */
 
 // The pause after a refusal doubles, so a server sees at most 6 refusals in the first minute, and then 2 a minute.
@@ -18,7 +28,7 @@ class Logins {
     this.patience = 2000
     /** @type {Map<string, Deferred>} by the target's label */
     this.attempts = new Map()
-    /** @type {Map<string, { length: number, end: number }>} */
+    /** @type {Map<string, Pause>} */
     this.pauses = new Map()
   }
 
@@ -34,6 +44,20 @@ class Logins {
     const pause = this.pauses.get(label)
     if (pause && (performance.now() < pause.end || this.attempts.has(label))) return undefined
     return this.begin(label)
+  }
+
+  /**
+   * Ends the pause if a stale password has been replaced.
+   * @param {string} label
+   * @param {() => Promise<Buffer | undefined>} ask
+   */
+  async lookForNewPassword (label, ask) {
+    const pause = this.pauses.get(label)
+    if (!pause || performance.now() < pause.askAt || performance.now() >= pause.end) return
+
+    pause.askAt = performance.now() + FIRST_PAUSE
+    const password = await ask().catch(() => pause.password) // the next attempt reports a function that fails
+    if (!isDeepStrictEqual(password, pause.password)) pause.end = performance.now()
   }
 
   /** @param {Deferred} other */
@@ -53,25 +77,30 @@ class Logins {
     if (!this.attempts.has(label)) this.attempts.set(label, ended)
 
     let reported = false
-    return (failure) => {
+    return (failure, password) => {
       if (reported) return
       reported = true
 
       if (!failure) this.pauses.clear()
-      else if (failure.reasonCode === BAD_PASSWORD || failure.reasonCode === NOT_AUTHORIZED) this.pause(label)
+      else if (failure.reasonCode === BAD_PASSWORD || failure.reasonCode === NOT_AUTHORIZED) this.pause(label, password)
 
       if (this.attempts.get(label) === ended) this.attempts.delete(label)
       ended.resolve()
     }
   }
 
-  /** @param {string} label */
-  pause (label) {
+  /**
+   * @param {string} label
+   * @param {Buffer | undefined} password
+   */
+  pause (label, password) {
     const last = this.pauses.get(label)
     if (last && performance.now() < last.end) return // the server was slow, so several links have tried it together
 
     const length = last ? Math.min(2 * last.length, MAX_PAUSE) : FIRST_PAUSE
-    this.pauses.set(label, { length, end: performance.now() + length })
+    const isStale = last && isDeepStrictEqual(last.password, password)
+    const askAt = isStale ? performance.now() + FIRST_PAUSE : Infinity
+    this.pauses.set(label, { length, end: performance.now() + length, password, askAt })
   }
 }
 

@@ -83,6 +83,39 @@ it('does not repeat a stale token on each of its connections', async (t) => {
   assert.equal((await (await node.connect(t)).request('stale', 'job', { timeout: 60000 })).text, 'done')
 })
 
+it('ends the pause when a stale password is replaced', async (t) => {
+  let token = node.login.password
+  const { proxy, client } = await node.connectByProxy(t, { password: () => token })
+  const pause = t.mock.method(client.link.logins, 'pause').mock
+
+  // The clock moves only to the end of the first pause, and to the middle of the second.
+  let now = Math.ceil(performance.now())
+  t.mock.method(performance, 'now', () => now)
+  token = 'stale'
+  proxy.cut()
+  proxy.heal()
+  for (const refusals of [1, 2]) {
+    await until(() => pause.calls.length === refusals)
+    now += 1000
+  }
+
+  token = node.login.password
+  await until(() => client.server)
+})
+
+it('keeps its pauses for a password that is new each time', async (t) => {
+  let now = 0
+  t.mock.method(performance, 'now', () => now)
+  const logins = new Logins()
+  for (const password of ['first', 'second']) {
+    logins.begin('server')({ reasonCode: 0x86 }, Buffer.from(password))
+    now += 1000
+  }
+
+  await logins.lookForNewPassword('server', async () => Buffer.from('third'))
+  assert.equal(await logins.enter('server'), undefined)
+})
+
 it('pauses once for refusals that overlap', async (t) => {
   let now = 0
   t.mock.method(performance, 'now', () => now)

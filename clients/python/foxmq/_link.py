@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import dataclasses
+import functools
 import logging
 import random
 import secrets
@@ -81,6 +82,7 @@ class Link:
         self._servers = Servers(options.servers)
         self._server: Server | None = None  # of the latest connection
         self._refusal: Error | None = None  # the first, before there was a connection
+        self._sent_password: bytes | None = None  # of the latest attempt
         self._on_failure = on_failure
         self._was_connected = False
         self._failed_attempts = 0  # since the latest connection
@@ -169,12 +171,13 @@ class Link:
                 logins = self.options.side_logins
 
             server = await self._servers.take(self._patience(attempts))
+            await logins.look_for_new_password(server, functools.partial(self._password, server))
             if not await logins.may_try(server):
                 await self._pause(attempts)
                 continue
 
             try:
-                with logins.attempt(server):
+                with logins.attempt(server, lambda: self._sent_password):
                     connection = await self._open(server, self.options, attempts)
             except Error as error:
                 self._attempt_failed(server, error)
@@ -324,6 +327,7 @@ class Link:
 
     async def _dial(self, server: Server, options: Options, patience: float) -> Paho:
         password = await self._password(server)
+        self._sent_password = password
         opened: concurrent.futures.Future[Paho] = concurrent.futures.Future()  # this may outlast the event loop
         dialled = in_thread(lambda: opened.set_result(Paho(server, options, password, patience)), "foxmq-connect")
         try:

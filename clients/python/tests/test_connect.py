@@ -5,6 +5,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 from unittest import mock
 
 import foxmq
@@ -94,6 +95,39 @@ class Connect(Case):
             token = node().password
         self.assertEqual(asked.count("stale"), 2)  # by the client's own connection, and by one worker
         self.assertEqual(self.other.request(self.a, "job").text, "done")
+
+    def test_new_password_ends_the_pause_after_a_stale_one(self):
+        # The clock moves only to the end of the first pause, and to the middle of the second.
+        token, clock = node().password, 0
+        client = self.connect(self.proxy.address, password=lambda: token)
+        refused = mock.patch.object(Logins, "_pause", autospec=True, side_effect=Logins._pause)
+        with mock.patch("foxmq._logins.now", lambda: clock), refused as pause:
+            token = "stale"
+            self.proxy.reset()
+            for refusals in (1, 2):
+                until(lambda: pause.call_count == refusals)
+                client._async._loop.post((settled := threading.Event()).set)
+                self.assertTrue(settled.wait(PATIENCE))
+                clock += FIRST_PAUSE
+
+            token = node().password
+            client.publish(self.a, "back")
+
+    def test_password_that_is_new_each_time_keeps_its_pauses(self):
+        async def ask():
+            return b"third"
+
+        async def may_try_in_second_pause():
+            logins = Logins()
+            for time, password in enumerate([b"first", b"second"]):
+                with mock.patch("foxmq._logins.now", lambda: time * FIRST_PAUSE):
+                    with contextlib.suppress(foxmq.Denied), logins.attempt("server", lambda: password):
+                        raise foxmq.Denied("an unknown user", "server", BAD_LOGIN)
+            with mock.patch("foxmq._logins.now", lambda: 2 * FIRST_PAUSE):
+                await logins.look_for_new_password("server", ask)
+                return await logins.may_try("server")
+
+        self.assertFalse(asyncio.run(may_try_in_second_pause()))
 
     def test_overlapping_refusals_cause_one_pause(self):
         async def may_try_later():
