@@ -121,6 +121,59 @@ func TestASentMessageDoesNotFollowALaterOne(t *testing.T) {
 	}
 }
 
+func TestAnOvertakenMessageReportsItsConflict(t *testing.T) {
+	t.Parallel()
+	n := singlenode.StartRisen(t)
+	other := dialled.join(t, n, "other")
+	other.mustRetain(t, "taken", "theirs")
+
+	for _, condition := range []client.Condition{client.IfAbsent(""), client.IfAbsent("taken"), "claim 1 leader"} {
+		for _, qos := range []byte{1, 2} {
+			name := string(condition) + strconv.Itoa(int(qos))
+			got := make(inbox, 9)
+			other.mustSubscribe(t, name, got.handle)
+
+			c, cut := dialMuted(t, n)
+			refused := client.Message{Topic: "taken", Payload: []byte("mine"), QoS: qos, Retain: true, Once: name}
+			refused.If = []client.Condition{condition}
+			first := c.mustSend(t, refused)
+			c.mustSend(t, client.Message{Topic: name, Payload: []byte("later"), QoS: qos, Once: name + " later"})
+			got.expect(t, "later")
+			cut()
+
+			_, err := first.Wait(kit.Context(t))
+			if conflict, ok := errors.AsType[*client.ConflictError](err); !ok || conflict.Condition != condition {
+				t.Errorf("%q at QoS %d: got %v, want its conflict", condition, qos, err)
+			}
+		}
+	}
+}
+
+func TestAMessageWithoutAnIDIsRepeatedUnlessThatUndoesALaterOne(t *testing.T) {
+	t.Parallel()
+	n, got := singlenode.StartRisen(t), make(inbox, 9)
+	dialled.join(t, n, "other").mustSubscribe(t, "robot/#", got.handle)
+
+	c, cut := dialMuted(t, n)
+	sample := c.mustSend(t, client.Message{Topic: "robot/samples", Payload: []byte("sample"), QoS: 1})
+	open := c.mustSend(t, client.Message{Topic: "robot/door", Payload: []byte("open"), QoS: 1})
+	c.mustSend(t, client.Message{Topic: "robot/door", Payload: []byte("shut"), QoS: 1, Once: "shut"})
+	for _, payload := range []string{"sample", "open", "shut"} {
+		got.expect(t, payload)
+	}
+	cut()
+
+	if _, err := sample.Wait(kit.Context(t)); err != nil {
+		t.Errorf("the sample: %v", err)
+	}
+	if _, err := open.Wait(kit.Context(t)); !errors.Is(err, client.ErrUncertain) {
+		t.Errorf("the older state: got %v, want ErrUncertain", err)
+	}
+	c.mustPublish(t, "robot/end", "end")
+	got.expect(t, "sample")
+	got.expect(t, "end")
+}
+
 func TestACallThatHasTimedOutDoesNotFollowALaterOne(t *testing.T) {
 	t.Parallel()
 	n := singlenode.StartRisen(t)

@@ -22,7 +22,8 @@ const maxTries = 10
 // unacknowledged message if the message has an ID, is at QoS 1, or at QoS 2 in a persistent
 // session, or if the server reported that it did not accept the message. Other unacknowledged
 // messages fail with ErrUncertain, as does an atomic publish at QoS 1 without an ID. A message
-// of Send, or one that nobody waits for any more, is not resent after a later one has taken effect.
+// of Send, or one that nobody waits for any more, is not resent after a later one has taken effect;
+// see Sent.isOvertaken.
 type Publisher struct {
 	config     DialConfig
 	persistent bool
@@ -292,6 +293,7 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.newest.onTopic = nil
 	p.current = c
 	p.notify()
 	return nil
@@ -382,8 +384,8 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 	if err := s.checkResendable(c); err != nil {
 		return err
 	}
-	if err := s.checkOrder(c); err != nil {
-		return err
+	if s.tries > 0 && !s.open && c.level() >= probeLevel && s.isOvertaken() {
+		return s.failOvertaken(ctx, c)
 	}
 	if err := s.publisher.checkLevel(ctx, c, &s.resending); err != nil {
 		return err

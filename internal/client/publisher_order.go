@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -21,6 +22,16 @@ const probeLevel = 8
 type newest struct {
 	published uint64
 	uncertain uint64
+
+	// onTopic is like published, but has only the messages that finished while others waited to be resent.
+	onTopic map[string]uint64
+}
+
+func (n *newest) noteOnTopic(name string, number uint64) {
+	if n.onTopic == nil {
+		n.onTopic = map[string]uint64{}
+	}
+	n.onTopic[name] = max(n.onTopic[name], number)
 }
 
 // noteResult records that no earlier message may follow s, if s may have taken effect.
@@ -32,6 +43,9 @@ func (p *Publisher) noteResult(s *Sent) {
 	case s.packet.QoS == 0:
 	case s.err == nil:
 		p.newest.published = max(p.newest.published, s.number)
+		if len(p.lost) > 0 {
+			p.newest.noteOnTopic(s.packet.Topic, s.number)
+		}
 	case errors.Is(s.err, ErrUncertain):
 		p.newest.uncertain = max(p.newest.uncertain, s.number)
 	}
@@ -56,20 +70,64 @@ func (s *Sent) isOvertaken() bool {
 
 	// Without an ID, QoS 1 means at least once. Only a later message's success shows that it has arrived.
 	atLeastOnce := s.packet.QoS == 1 && !s.recognized
+	if atLeastOnce && !s.resending.instructed {
+		// Its sender expects repetitions, but this one must not undo a later message.
+		return s.number < p.newest.onTopic[s.packet.Topic]
+	}
 	return s.number < p.newest.published || s.number < p.newest.uncertain && !atLeastOnce
 }
 
-// checkOrder returns the result of a message that must not be sent again, and otherwise nil.
-func (s *Sent) checkOrder(c *Client) error {
-	switch {
-	case s.tries == 0 || s.open || c.level() < probeLevel || !s.isOvertaken():
-		return nil
-	case s.resending.unknown:
+// failOvertaken ends a message that must not be sent again. Its results are those of submit.
+//
+// The sender of a conditional message expects a conflict, not some other refusal. So the message is
+// sent with one more condition, which never holds. The server names the first one that fails.
+func (s *Sent) failOvertaken(ctx context.Context, c *Client) error {
+	if s.resending.unknown {
 		return ErrUncertain
 	}
 
 	const reason = "it has had no effect, and a later message may have overtaken it"
-	return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.UnspecifiedError, Reason: reason}
+	overtaken := &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.UnspecifiedError, Reason: reason}
+
+	f, _ := mqtt.ParseForward(s.packet.Forward)
+	condition := f.UserProperties.Get(mqtt.IfProperty)
+	if condition == "" {
+		return overtaken
+	}
+
+	impossible := impossibleLike(condition)
+	probe := s.packet
+	probe.QoS = 1
+	probe.Forward = mqtt.UserProperties(slices.Clip(probe.Forward)).Add(mqtt.IfProperty, impossible)
+
+	err := c.Submit(ctx, &probe, func(_ Position, err error) {
+		refused, ok := errors.AsType[*RefusedError](err)
+		switch {
+		case errors.Is(err, ErrClosed):
+			s.keep()
+		case ok && refused.Failed != "" && refused.Failed != impossible:
+			s.finish(Position{}, refused)
+		default:
+			s.finish(Position{}, overtaken)
+		}
+	})
+	if hasCode(err, mqtt.PacketTooLarge) {
+		return overtaken
+	}
+	return err
+}
+
+// impossibleLike returns a condition that never holds, and needs the same permission as the given one.
+func impossibleLike(condition string) string {
+	const unreachedIndex = "9223372036854775807"
+
+	words := strings.SplitN(condition, " ", 3)
+	if words[0] == "claim" && len(words) > 1 {
+		words[1] = unreachedIndex
+	} else {
+		words[0] = unreachedIndex
+	}
+	return strings.Join(words, " ")
 }
 
 // needsProbes reports whether resending the sorted messages could break their order, and probes can tell.
