@@ -5,12 +5,15 @@ const { randomUUID } = require('node:crypto')
 const PER_SECOND = 5000
 const BURST = 100000
 const PAUSE_SECONDS = 10
+// IDs that have run out come back this many at once, because each change to messages without one costs a round trip.
+const REFILL = PER_SECOND
 // The cluster refuses IDs with this prefix while it still has room for others.
 const OPTIONAL = 'foxmq?'
 
 class OnceIds {
   constructor () {
     this.spare = BURST
+    this.hasRunOut = false
     this.countedAt = performance.now()
   }
 
@@ -22,7 +25,8 @@ class OnceIds {
     const now = performance.now()
     this.spare = Math.min(BURST, this.spare + PER_SECOND * (now - this.countedAt) / 1000)
     this.countedAt = now
-    if (this.spare < 1) return undefined
+    this.hasRunOut = this.spare < (this.hasRunOut ? REFILL : 1)
+    if (this.hasRunOut) return undefined
 
     this.spare--
     return OPTIONAL + randomUUID()

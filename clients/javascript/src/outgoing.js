@@ -18,6 +18,7 @@ const { withUserProperties } = require('./codec')
 
 const ATOMIC = '$foxmq/atomic'
 const NEVER_PUBLISHED = '$queue/$foxmq-probe' // every node refuses it, before it asks permissions or hooks
+const UNREACHED_INDEX = '9223372036854775807'
 const MAX_EXPIRY = 1000 * 0xFFFFFFFF
 
 /**
@@ -163,4 +164,23 @@ function probeOf ({ userProperties }, once) {
   return { cmd: 'publish', topic: NEVER_PUBLISHED, payload: '', qos: 1, retain: false, properties }
 }
 
-module.exports = { single, transaction, sizeOf, packetOf, probeOf }
+/**
+ * Returns a condition that never holds, and needs no permission that the message lacks; undefined if that has no condition.
+ * @param {Outgoing} message
+ */
+function impossibleCondition ({ userProperties }) {
+  const [first] = [userProperties['foxmq-if'] ?? []].flat()
+  return first?.replace(/^(claim )?[^ ]*/, (_, claim = '') => claim + UNREACHED_INDEX)
+}
+
+/**
+ * @param {Outgoing} message
+ * @param {string} condition
+ * @returns {Outgoing}
+ */
+function withCondition (message, condition) {
+  const conditions = [message.userProperties['foxmq-if'] ?? [], condition].flat()
+  return { ...message, userProperties: { ...message.userProperties, 'foxmq-if': conditions } }
+}
+
+module.exports = { single, transaction, sizeOf, packetOf, probeOf, impossibleCondition, withCondition }

@@ -6,7 +6,7 @@ const { userProperty, versionOf } = require('./codec')
 const { QUOTA_EXCEEDED, SLOW_UPLOAD, FoxMQError, wrap } = require('./errors')
 const { Fifo } = require('./fifo')
 const { OnceIds } = require('./once')
-const { packetOf, probeOf, sizeOf } = require('./outgoing')
+const { impossibleCondition, packetOf, probeOf, sizeOf, withCondition } = require('./outgoing')
 const { Deferred, onAbort } = require('./waiting')
 const { Warnings } = require('./warnings')
 
@@ -60,6 +60,8 @@ class Publisher {
     /** The highest number among the finished messages that may have taken effect. */
     this.newest = 0
     this.ids = new OnceIds()
+    /** @type {Pending | undefined} the latest unanswered message that has an ID and no condition */
+    this.latestWithId = undefined
     /** Also counts the messages whose callers have given up. */
     this.inFlight = 0
     this.bytes = 0
@@ -115,6 +117,7 @@ class Publisher {
     this.waiting.delete(pending)
     this.sent.delete(pending)
     this.turnedAway.delete(pending)
+    if (this.latestWithId === pending) this.latestWithId = undefined
   }
 
   /** Resolves when the calls so far have ended. */
@@ -138,12 +141,27 @@ class Publisher {
 
     while (this.waiting.size > 0 && this.inFlight < window) {
       if (this.waiting.peek().fence?.resuming) return
+      if (this.mustAwaitIds(this.waiting.peek())) return
 
       const pending = this.waiting.shift()
       if (pending.attempts > 0 && !mayRepeat(pending)) this.failForgotten(pending)
-      else if (keepsOrder(pending) && pending.number < this.newest) this.failOvertaken(pending)
+      else if (keepsOrder(pending) && pending.number < this.newest) this.askForConflict(pending, connection)
       else this.attempt(pending, connection)
     }
+  }
+
+  /**
+   * Gives a message its ID, and reports whether it has got none, and must wait for the answers to those that have one.
+   * If the connection ended, its unknown outcome would keep them from being sent again.
+   * @param {Pending} pending
+   */
+  mustAwaitIds (pending) {
+    const { attempts, message, noRoom } = pending
+    if (attempts > 0) return false
+
+    pending.once = noRoom ? undefined : pending.once ?? this.ids.draw(message)
+    const lacksId = keepsOrder(pending) && !pending.once && !message.userProperties['foxmq-once']
+    return lacksId && this.latestWithId !== undefined && this.sent.has(this.latestWithId)
   }
 
   /**
@@ -186,6 +204,34 @@ class Publisher {
     this.failUnknown(pending, cause)
   }
 
+  /**
+   * Fails an overtaken message. The caller of a conditional one expects a conflict, not some other refusal. So that is
+   * sent with one more condition, which never holds. The node names the first one that fails.
+   * @param {Pending} pending
+   * @param {import('./connection').Connection} connection
+   */
+  askForConflict (pending, connection) {
+    const { action, message, fence, noRoom, result } = pending
+    const impossible = impossibleCondition(message)
+    if (!impossible || noRoom) {
+      this.failOvertaken(pending)
+      return
+    }
+
+    connection.request(action, packetOf(withCondition(message, impossible), fence?.condition, undefined), (error) => {
+      if (connection.error) return
+      this.inFlight--
+      this.sent.delete(pending)
+
+      if (error?.code === 'conflict' && error.condition !== impossible) result.reject(error)
+      else this.failOvertaken(pending)
+      this.sendWaiting()
+    })
+
+    this.inFlight++
+    this.sent.add(pending)
+  }
+
   /** @param {Pending} pending */
   failOvertaken ({ action, fence, noRoom, result }) {
     if (fence?.signal.aborted) {
@@ -218,10 +264,8 @@ class Publisher {
    */
   attempt (pending, connection) {
     const { action, message, fence } = pending
-    if (pending.attempts === 0) {
-      pending.firstSent = Date.now()
-      pending.once = pending.noRoom ? undefined : pending.once ?? this.ids.draw(message)
-    }
+    if (pending.attempts === 0) pending.firstSent = Date.now()
+    if (pending.once && !message.conditional) this.latestWithId = pending
 
     connection.request(action, packetOf(message, fence?.condition, pending.once), (error, answer) => {
       if (connection.error) return
@@ -307,6 +351,7 @@ class Publisher {
       if (error.message.includes(SLOW_UPLOAD)) pending.slow = true
       pending.losses++
       if (pending.message.qos === 0) pending.result.resolve({})
+      else if (pending.attempts === 0) again.push(pending) // see askForConflict
       else if (mayRepeat(pending) && !isSuspect(pending, error)) again.push(pending)
       else this.failUnknown(pending, error)
     }

@@ -216,6 +216,55 @@ for (const moment of ['before', 'after']) {
   })
 }
 
+for (const condition of ['absent', 'absent contested', 'claim 1 leader']) {
+  it(`reports the conflict of "${condition}", although a later message has taken effect`, async (t) => {
+    const { proxy, client } = await node.connectByProxy(t)
+    const other = await node.connect(t)
+    await other.publish('contested', 'theirs', { retain: true })
+
+    proxy.passes = () => false
+    const conflict = assert.rejects(client.publish('contested', 'mine', { retain: true, if: condition }), { code: 'conflict', condition })
+    const later = client.publish(`after/${condition}`, 'x', { retain: true })
+    await until(() => other.get(`after/${condition}`))
+    proxy.cut()
+    proxy.heal()
+
+    // The first answer that names the conflict is lost too.
+    proxy.passes = ({ properties }) => {
+      if (!properties?.userProperties?.['foxmq-failed']) return true
+      proxy.cut()
+      proxy.heal()
+      return false
+    }
+    await Promise.all([conflict, later])
+  })
+}
+
+it('fails no message with an ID for a later one beyond the rate of IDs', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  proxy.muteClients()
+  const withId = client.publish('beyond-rate', 'with an ID')
+  client.parts.publisher.ids.pause()
+  const without = client.publish('beyond-rate', 'without')
+  proxy.cut()
+  proxy.heal()
+  await Promise.all([withId, without])
+})
+
+it('takes IDs up again in runs', (t) => {
+  let now = 0
+  t.mock.method(performance, 'now', () => now)
+  const ids = new OnceIds()
+  const message = { qos: 1, userProperties: {} }
+  ids.spare = 0
+  assert.equal(ids.draw(message), undefined)
+
+  now += 999
+  assert.equal(ids.draw(message), undefined)
+  now += 1
+  assert.ok(range(4000).every(() => ids.draw(message)))
+})
+
 it('tells a bid that it has lost, although a later message has taken effect', async (t) => {
   const { proxy, client } = await node.connectByProxy(t)
   const other = await node.connect(t)
