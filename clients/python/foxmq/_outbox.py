@@ -241,8 +241,9 @@ class Outbox(Part):
         return self._waiting.popitem(last=False)[0]
 
     def _is_next(self, entry: Entry) -> bool:
-        """Report whether no earlier write at QoS 1 waits to be sent."""
-        first = next(itertools.chain(self._without_room, self._waiting), None)
+        """Report whether no earlier write at QoS 1 waits to be sent. The blocking calls of threads have no order."""
+        waiting = itertools.chain(self._without_room, self._waiting)
+        first = next((other for other in waiting if other.ordered or entry.ordered), None)
         return not first or entry.number < first.number
 
     def _put_back(self, entry: Entry) -> None:

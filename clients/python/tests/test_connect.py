@@ -196,6 +196,20 @@ class Connect(Case):
             self.expect(poses, (self.c, "pose"))
             client._async._link.connection.receive_maximum = 1
 
+    def test_qos_0_does_not_wait_for_another_threads_publish(self):
+        poses = self.other.subscribe(self.c)
+        outbox, connection = self.client._async._outbox, self.client._async._link.connection
+        connection.receive_maximum = 0  # as if the window were full
+        published = background(lambda: self.client.publish(self.a, "waits"))
+        until(lambda: outbox._waiting)
+
+        self.client.publish(self.c, "pose", qos=0)
+        self.expect(poses, (self.c, "pose"))
+
+        connection.receive_maximum = 1
+        self.client.publish(self.a, "later")
+        published.result(PATIENCE)
+
     def test_takeover_stops_the_first_client(self):
         messages = self.client.subscribe(self.a)
         twin = self.connect(client_id=self.client.client_id)
