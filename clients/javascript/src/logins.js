@@ -57,7 +57,8 @@ class Logins {
 
     pause.askAt = performance.now() + FIRST_PAUSE
     const password = await ask().catch(() => pause.password) // the next attempt reports a function that fails
-    if (!isDeepStrictEqual(password, pause.password)) pause.end = performance.now()
+    const isRenewed = !isDeepStrictEqual(password, pause.password)
+    if (isRenewed && this.pauses.get(label) === pause) this.pauses.set(label, { ...pause, end: performance.now() })
   }
 
   /** @param {Deferred} other */
