@@ -145,9 +145,9 @@ lives-bugs: ## lives from SEED on must find each planted bug within 10 minutes; 
 trust-bugs: ## the named tests must find each bug that is planted in the checks of trust.toml; BUG=wills chooses by name
 	$(GO) test ./test/lives -run '^TestTrustBugsAreFound$$/($(BUG))' -count=1 -v -timeout 0 -bugs
 
-compare: ## random scripts against Mosquitto and FoxMQ for MINUTES, from SEED on; PROGRAM=path tests another foxmq
-	$(GO) test ./test/compare -run '^TestRandom' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES) \
-	  -seeds 400 -clustered 200 -foxmq '$(abspath $(PROGRAM))' $(ARGS)
+compare: ## random scripts against FoxMQ and Mosquitto, or a release as in WITH=0.5.0, for MINUTES; PROGRAM=path tests another foxmq
+	$(GO) test ./test/compare -run '^TestRandomScriptsMatch$(if $(WITH),Releases,Mosquitto)$$' -count=1 -v -timeout 0 \
+	  -seed $(SEED) -minutes $(MINUTES) -seeds 400 -clustered 200 -with '$(WITH)' -foxmq '$(abspath $(PROGRAM))' $(ARGS)
 
 LIVES ?= 100
 restores: ## all nodes lost and restored from copies of different times, LIVES times

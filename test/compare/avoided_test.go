@@ -14,7 +14,7 @@ import (
 // These functions recognize the steps after which the brokers' states would differ, as listed.
 
 func (s situation) subscribesTo(chosen func(filter string) bool) bool {
-	return s.verb == "subscribe" && slices.ContainsFunc(s.all("filter"), chosen)
+	return s.verb != "unsubscribe" && slices.ContainsFunc(s.all("filter"), chosen)
 }
 
 // mayRetain reports whether the step can leave a retained message that matches the filter.

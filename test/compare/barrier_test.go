@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
@@ -17,6 +18,7 @@ func (p *player) settle() {
 	for p.failure == nil {
 		for _, c := range p.connections() {
 			for c.busy && !c.closed {
+				c.flushAcks()
 				c.confirm("barrier/nobody", "")
 			}
 		}
@@ -29,6 +31,24 @@ func (p *player) settle() {
 	}
 }
 
+// settleFully is like settle, but also waits for what FoxMQ's queues and groups do by themselves.
+func (p *player) settleFully() {
+	p.settle()
+	if p.setup != extended {
+		return
+	}
+
+	// A node asks for a keyed group's backlog while it writes to a member. A packet that the member
+	// sends after the marker is ordered behind that request.
+	if p.hasKeyedGroup {
+		for _, c := range p.connections() {
+			c.busy = true
+		}
+		p.settle()
+	}
+	p.awaitQueue()
+}
+
 // confirm publishes at QoS 1, and waits for PUBACK. The connection's earlier packets have then
 // taken effect too.
 func (c *connection) confirm(topic, payload string) {
@@ -37,6 +57,33 @@ func (c *connection) confirm(topic, payload string) {
 	c.send(&mqtt.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, PacketID: barrierID})
 	c.busy = false
 	c.awaitAnswers()
+}
+
+// flushAcks makes a worker's acknowledgements take effect before its next packet, since they decide
+// who gets the next job. Those of other messages matter that early only at a quota.
+func (c *connection) flushAcks() {
+	if c.player.setup != extended || c.flushed == c.acks {
+		return
+	}
+
+	c.flushed = c.acks
+	if c.player.hasQuota {
+		c.reportAcks()
+	} else {
+		c.ping()
+	}
+}
+
+// reportDelay is how long a FoxMQ node collects a client's acknowledgements.
+const reportDelay = 100 * time.Millisecond
+
+// reportAcks makes a FoxMQ node submit the acknowledgements that it has collected. Any further one
+// does that, once the delay has passed. Unlike a probe, it needs no room and no persistent session.
+func (c *connection) reportAcks() {
+	c.ping()
+	time.Sleep(reportDelay)
+	c.send(strays["puback"]...)
+	c.ping()
 }
 
 // noteEnds forgets the closed connections, once their ends have taken effect.

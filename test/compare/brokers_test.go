@@ -1,11 +1,8 @@
 package compare
 
 import (
-	"encoding/json"
 	"fmt"
 	"net"
-	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,12 +16,13 @@ import (
 	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
-// setup names a configuration of Mosquitto.
+// setup names a configuration of the brokers.
 type setup string
 
 const (
-	open    setup = "open"    // the defaults, without logins
-	guarded setup = "guarded" // passwords, an ACL and limits
+	open     setup = "open"     // Mosquitto's defaults, without logins
+	guarded  setup = "guarded"  // Mosquitto's passwords, ACL and limits
+	extended setup = "extended" // for FoxMQ's own topics and properties
 )
 
 // The limits of the guarded setup. The import only raises FoxMQ's limit for a session, so both
@@ -53,6 +51,21 @@ pattern barrier/#
 pattern +/home/%u/#
 `
 
+// extendedFiles admit any user name, so that each script has users and quotas of its own.
+var extendedFiles = map[string]string{
+	"foxmq.toml": "allow-anonymous-login = true\n",
+	"users.toml": "[[access]]\naction = 'trust'\nnetworks = ['127.0.0.0/8']\n",
+	"permissions.toml": `default = "allow"
+[permissions.'*']
+topic = [
+  { filter = "+/state/secret", denied = ["publish", "subscribe"] },
+  { filter = "$to/#", allowed = ["publish"] },
+  { filter = "$foxmq/claim/#", allowed = ["subscribe"] },
+  { filter = "$foxmq/presence/#", allowed = ["subscribe"] },
+]
+`,
+}
+
 // broker is a Mosquitto, or the nodes of a FoxMQ.
 type broker struct {
 	addrs []string
@@ -60,25 +73,33 @@ type broker struct {
 	token string
 }
 
-// startBrokers starts a Mosquitto, and a FoxMQ with what it imports from the same configuration.
-// A cluster has four members and a follower.
-func startBrokers(t *testing.T, s setup, clustered bool) [2]*broker {
-	dir := t.TempDir()
-	port := kit.FreePorts(t, 1, "tcp")[0]
-	config := writeConfig(t, dir, s, port)
-	remotes.Run(t, kit.Loopback(port), *mosquittoPath, "-c", config)
-
-	program := cluster.Program{Path: *foxmqPath}
-	if program.Path == "" {
-		program.Path = cluster.Binary(t)
+// start starts the rival and today's FoxMQ with equal configurations. A cluster has four members
+// and a follower.
+func (r rival) start(t *testing.T, s setup, clustered bool) [2]*broker {
+	if r.release == "" {
+		return r.startMosquitto(t, s, clustered)
 	}
-	imported := filepath.Join(dir, "foxmq.d")
-	run(t, program.Path, "import", "mosquitto", config, imported)
 
-	return [2]*broker{{addrs: []string{kit.Loopback(port)}}, startFoxMQ(t, program, imported, clustered)}
+	// Both get the release's own files, as after an upgrade.
+	released := cluster.Release(t, r.release)
+	files := extendedFiles
+	if s != extended {
+		files = importConfig(t, released, writeConfig(t, s, 1883))
+	}
+	return [2]*broker{startFoxMQ(t, released, files, clustered), startFoxMQ(t, r.today, files, clustered)}
 }
 
-func writeConfig(t *testing.T, dir string, s setup, port int) (path string) {
+func (r rival) startMosquitto(t *testing.T, s setup, clustered bool) [2]*broker {
+	port := kit.FreePorts(t, 1, "tcp")[0]
+	config := writeConfig(t, s, port)
+	remotes.Run(t, kit.Loopback(port), *mosquittoPath, "-c", config)
+
+	files := importConfig(t, r.today, config)
+	return [2]*broker{{addrs: []string{kit.Loopback(port)}}, startFoxMQ(t, r.today, files, clustered)}
+}
+
+func writeConfig(t *testing.T, s setup, port int) (path string) {
+	dir := t.TempDir()
 	write := func(name, text string) string {
 		kit.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		return filepath.Join(dir, name)
@@ -98,8 +119,12 @@ func writeConfig(t *testing.T, dir string, s setup, port int) (path string) {
 	return write("mosquitto.conf", config)
 }
 
-func startFoxMQ(t *testing.T, p cluster.Program, imported string, clustered bool) *broker {
-	files := map[string]string{}
+// importConfig returns the files that a program makes from Mosquitto's configuration.
+func importConfig(t *testing.T, program, config string) (files map[string]string) {
+	imported := filepath.Join(t.TempDir(), "foxmq.d")
+	run(t, program, "import", "mosquitto", config, imported)
+
+	files = map[string]string{}
 	entries, err := os.ReadDir(imported)
 	kit.Must(t, err)
 	for _, entry := range entries {
@@ -110,10 +135,13 @@ func startFoxMQ(t *testing.T, p cluster.Program, imported string, clustered bool
 		kit.Must(t, err)
 		files[entry.Name()] = string(text)
 	}
+	return files
+}
 
+func startFoxMQ(t *testing.T, program string, files map[string]string, clustered bool) *broker {
 	// The kit admits anonymous clients by a flag, which must not override the imported setting.
 	anonymous := strings.Contains(files["foxmq.toml"], "allow-anonymous-login = true")
-	p.Flags = []string{"--allow-anonymous-login=" + strconv.FormatBool(anonymous)}
+	p := cluster.Program{Path: program, Flags: []string{"--allow-anonymous-login=" + strconv.FormatBool(anonymous)}}
 
 	config := cluster.Config{Nodes: 1, Files: files, Programs: []cluster.Program{p, p, p, p, p}}
 	if clustered {
@@ -121,24 +149,33 @@ func startFoxMQ(t *testing.T, p cluster.Program, imported string, clustered bool
 	}
 	c := cluster.New(t, config)
 	b := &broker{admin: c.Nodes[0].Admin, token: strings.TrimSpace(files["admin-token"])}
+	if b.token == "" {
+		b.token = c.Nodes[0].Token()
+	}
 	if clustered {
-		token := invite(t, p.Path, b.admin, filepath.Join(imported, "admin-token"))
-		c.WaitReady(c.AddFollower(token))
+		c.WaitReady(c.AddFollower(b.invite(t, program)))
 	}
 
 	for _, node := range c.Nodes {
+		node.Await("the program's highest level", func() bool {
+			status, err := node.Status()
+			return err == nil && status.Node.Level.Level == status.Node.Level.Speaks
+		})
 		b.addrs = append(b.addrs, node.MQTT)
 	}
 	return b
 }
 
 // invite returns a follower's token. A new cluster can be ready before its level allows followers.
-func invite(t *testing.T, program, admin, tokenFile string) string {
+func (b *broker) invite(t *testing.T, program string) string {
+	tokenFile := filepath.Join(t.TempDir(), "admin-token")
+	kit.Must(t, os.WriteFile(tokenFile, []byte(b.token), 0o600))
+
 	var token []byte
 	var complaints strings.Builder
 	var err error
 	kit.Comes(kit.Patience, func() bool {
-		cmd := exec.Command(program, "invite", "--token-only", "--admin-addr", admin,
+		cmd := exec.Command(program, "invite", "--token-only", "--admin-addr", b.admin,
 			"--admin-token-file", tokenFile, "--timeout", kit.Patience.String())
 		complaints.Reset()
 		cmd.Stderr = &complaints
@@ -173,27 +210,4 @@ func mosquittoRelease(t *testing.T) int {
 
 func (b *broker) dial(node int) (net.Conn, error) {
 	return net.DialTimeout("tcp", b.addrs[node%len(b.addrs)], kit.Patience)
-}
-
-var adminClient = &http.Client{Timeout: kit.Patience, Transport: &http.Transport{MaxIdleConnsPerHost: together}}
-
-// hasEnded reports whether the end of a closed connection has taken effect. Mosquitto handles it
-// before any other packet, but FoxMQ may close the socket before the end is ordered.
-func (b *broker) hasEnded(clientID string) bool {
-	if b.admin == "" || clientID == "" {
-		return true
-	}
-
-	address := "http://" + b.admin + "/v1/clients/" + url.PathEscape(clientID)
-	request, _ := http.NewRequest(http.MethodGet, address, nil)
-	request.Header.Set("Authorization", "Bearer "+b.token)
-	answer, err := adminClient.Do(request)
-	if err != nil {
-		return false
-	}
-	defer answer.Body.Close()
-
-	session := struct{ Connected bool }{true}
-	json.NewDecoder(answer.Body).Decode(&session)
-	return answer.StatusCode == http.StatusNotFound || !session.Connected
 }

@@ -38,13 +38,20 @@ type connection struct {
 	probed  bool
 
 	acks       int
+	flushed    int // the value of acks at the last flushAcks
 	lastID     uint16
 	requests   map[uint16]mqtt.Type // the answers that the broker owes
 	unreleased map[uint16]bool      // deliveries that wait for PUBREL
-	held       []mqtt.Packet        // acknowledgements that wait for the verb "ack"
+	held       []heldAck            // acknowledgements that wait for the verb "ack"
 	unsent     []mqtt.Packet
 	aliasesIn  map[uint16]string
 	aliasesOut map[uint16]string
+}
+
+// heldAck is an acknowledgement that a client has not sent yet.
+type heldAck struct {
+	mqtt.Packet
+	of message
 }
 
 func (c *connection) online() bool { return c != nil && !c.closed }
@@ -52,6 +59,15 @@ func (c *connection) online() bool { return c != nil && !c.closed }
 func (c *connection) note(answer string) {
 	in := c.player.inbox(c.hello.client)
 	in.answers = append(in.answers, answer)
+}
+
+// noteAnswer notes a packet that is no message.
+func (c *connection) noteAnswer(p mqtt.Packet) {
+	text := kit.Describe(p)
+	if connack, ok := p.(*mqtt.Connack); ok {
+		text = describeConnack(connack)
+	}
+	c.note(text + when(c.player.detailed, describeDetails(p)))
 }
 
 // send queues packets. They leave in one write, when the connection next waits for the broker.
@@ -121,6 +137,7 @@ func (c *connection) end(err error) {
 	}
 	c.closed = true
 	c.Close()
+	c.player.queue.noteCrash(c.held)
 }
 
 func (c *connection) handle(packet mqtt.Packet) {
@@ -131,7 +148,7 @@ func (c *connection) handle(packet mqtt.Packet) {
 		c.complete(p)
 	case *mqtt.Connack:
 		c.admitted = !p.Code.Failed()
-		c.note(describeConnack(p))
+		c.noteAnswer(p)
 	case *mqtt.Pubrec:
 		c.release(p)
 	case *mqtt.Puback:
@@ -145,19 +162,19 @@ func (c *connection) handle(packet mqtt.Packet) {
 	case *mqtt.Unsuback:
 		c.answered(p, p.PacketID)
 	default:
-		c.note(kit.Describe(p))
+		c.noteAnswer(p)
 	}
 }
 
 func (c *connection) answered(p mqtt.Packet, id uint16) {
 	delete(c.requests, id)
 	if id != barrierID {
-		c.note(kit.Describe(p))
+		c.noteAnswer(p)
 	}
 }
 
 func (c *connection) release(p *mqtt.Pubrec) {
-	c.note(kit.Describe(p))
+	c.noteAnswer(p)
 	switch {
 	case p.Code.Failed() || c.hello.has("no-pubrel"):
 		delete(c.requests, p.PacketID)
@@ -176,7 +193,7 @@ func (c *connection) complete(p *mqtt.Pubrel) {
 
 	// Few are held, since a full window would hold up the barrier.
 	if c.hello.has("late-pubcomp") && len(c.held) == 0 && !isProbe {
-		c.held = append(c.held, &mqtt.Pubcomp{PacketID: p.PacketID})
+		c.held = append(c.held, heldAck{Packet: &mqtt.Pubcomp{PacketID: p.PacketID}})
 		return
 	}
 	c.send(&mqtt.Pubcomp{PacketID: p.PacketID})
@@ -216,7 +233,7 @@ func (c *connection) receive(p *mqtt.Publish) {
 		ack = &mqtt.Pubrec{PacketID: p.PacketID}
 	}
 	if c.hello.has("picky") && strings.HasPrefix(m.payload, "hard") {
-		c.held = append(c.held, ack)
+		c.held = append(c.held, heldAck{ack, m})
 		return
 	}
 	c.acknowledge(ack)
@@ -244,7 +261,7 @@ func (c *connection) acknowledgeHeld(backwards bool) {
 		slices.Reverse(c.held)
 	}
 	for _, ack := range c.held {
-		c.acknowledge(ack)
+		c.acknowledge(ack.Packet)
 	}
 	c.held = nil
 }
@@ -252,12 +269,17 @@ func (c *connection) acknowledgeHeld(backwards bool) {
 // acknowledgeSingly does the same with a write for each, and waits until the broker has read it.
 func (c *connection) acknowledgeSingly() {
 	for _, ack := range c.held {
-		c.acknowledge(ack)
-		c.requests[pingID] = mqtt.TypePingresp
-		c.send(&mqtt.Pingreq{})
-		c.awaitAnswers()
+		c.acknowledge(ack.Packet)
+		c.ping()
 	}
 	c.held = nil
+}
+
+// ping returns when the broker has read all that the connection has sent.
+func (c *connection) ping() {
+	c.requests[pingID] = mqtt.TypePingresp
+	c.send(&mqtt.Pingreq{})
+	c.awaitAnswers()
 }
 
 // number gives a message its packet identifier, if it needs one.

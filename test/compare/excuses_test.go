@@ -12,9 +12,9 @@ import (
 
 // accept allows one answer in the place of another.
 func (o outcome) accept(mosquitto, foxmq string) {
-	for i := range min(len(o.mosquitto.answers), len(o.foxmq.answers)) {
-		if o.mosquitto.answers[i] == mosquitto && o.foxmq.answers[i] == foxmq {
-			o.mosquitto.answers[i] = foxmq
+	for i := range min(len(o.other.answers), len(o.today.answers)) {
+		if o.other.answers[i] == mosquitto && o.today.answers[i] == foxmq {
+			o.other.answers[i] = foxmq
 		}
 	}
 }
@@ -31,7 +31,7 @@ func mergeCopies(o outcome) {
 
 	var merged []message
 	places := map[[2]string]int{}
-	for _, m := range o.mosquitto.messages {
+	for _, m := range o.other.messages {
 		content := [2]string{m.topic, m.payload}
 		first, seen := places[content]
 		if !seen || o.matches(m.topic) < 2 {
@@ -43,11 +43,11 @@ func mergeCopies(o outcome) {
 		merged[first].ids |= m.ids
 		merged[first].retain = merged[first].retain || m.retain
 	}
-	o.mosquitto.messages = merged
+	o.other.messages = merged
 
-	if o.connects() && len(merged) == len(o.foxmq.messages) {
+	if o.connects() && len(merged) == len(o.today.messages) {
 		for i := range merged {
-			o.addUnqueuedCopies(&merged[i], o.foxmq.messages[i])
+			o.addUnqueuedCopies(&merged[i], o.today.messages[i])
 		}
 	}
 }
@@ -65,12 +65,12 @@ func (o outcome) addUnqueuedCopies(m *message, foxmq message) {
 }
 
 func raiseQoS(o outcome) {
-	if o.hello().version() == mqtt.V5 || o.subscribes() || len(o.mosquitto.messages) != len(o.foxmq.messages) {
+	if o.hello().version() == mqtt.V5 || o.subscribes() || len(o.other.messages) != len(o.today.messages) {
 		return
 	}
-	for i, m := range o.mosquitto.messages {
+	for i, m := range o.other.messages {
 		if o.matches(m.topic) > 1 {
-			o.mosquitto.messages[i].qos = max(m.qos, o.foxmq.messages[i].qos)
+			o.other.messages[i].qos = max(m.qos, o.today.messages[i].qos)
 		}
 	}
 }
@@ -78,17 +78,17 @@ func raiseQoS(o outcome) {
 // sortRetained applies to a new subscription's messages, also when they are sent again.
 func sortRetained(o outcome) {
 	replayed := func(m message) bool { return m.retain && (o.subscribes() || m.dup) }
-	o.mosquitto.sortAmong(replayed)
-	o.foxmq.sortAmong(replayed)
+	o.other.sortAmong(replayed)
+	o.today.sortAmong(replayed)
 }
 
 // letQoS0Pass moves Mosquitto's messages at QoS 0 back to their places among FoxMQ's.
 func letQoS0Pass(o outcome) {
-	all := o.mosquitto.messages
-	if len(all) != len(o.foxmq.messages) || !o.hello().has("receive") {
+	all := o.other.messages
+	if len(all) != len(o.today.messages) || !o.hello().has("receive") {
 		return
 	}
-	for place, m := range slices.Backward(o.foxmq.messages) {
+	for place, m := range slices.Backward(o.today.messages) {
 		if early := slices.Index(all[:place], m); m.qos == 0 && early >= 0 && all[place] != m {
 			copy(all[early:], all[early+1:place+1])
 			all[place] = m
@@ -98,21 +98,21 @@ func letQoS0Pass(o outcome) {
 
 // allowGap applies only once the client has got all that its full session held.
 func allowGap(o outcome) {
-	if o.has("meanwhile") && len(o.foxmq.messages) == sessionLimit && len(o.mosquitto.messages) == sessionLimit+1 {
-		o.mosquitto.messages = o.mosquitto.messages[:sessionLimit]
-		o.foxmq.forget("DISCONNECT 97", "closed")
+	if o.has("meanwhile") && len(o.today.messages) == sessionLimit && len(o.other.messages) == sessionLimit+1 {
+		o.other.messages = o.other.messages[:sessionLimit]
+		o.today.forget("DISCONNECT 97", "closed")
 	}
 }
 
 func allowTakenOver(o outcome) {
 	if o.verb == "connect" && o.client == o.receiver && o.online {
-		o.foxmq.forget("DISCONNECT 8e")
+		o.today.forget("DISCONNECT 8e")
 	}
 }
 
 func allowTimedOut(o outcome) {
 	if o.number("keepalive") == 1 && o.client == o.receiver {
-		o.foxmq.forget("DISCONNECT 8d")
+		o.today.forget("DISCONNECT 8d")
 	}
 }
 
@@ -130,27 +130,27 @@ func acceptTooLarge(o outcome) {
 // keepSenderOfControls excuses only the sender's answers. No subscriber may get the message.
 func keepSenderOfControls(o outcome) {
 	text := o.text("topic") + o.text("will") + o.text("type") + o.text("property")
-	closed := slices.Contains(o.mosquitto.answers, "closed")
+	closed := slices.Contains(o.other.answers, "closed")
 	if o.client != o.receiver || !closed || !strings.ContainsFunc(text, isDiscouraged) {
 		return
 	}
 
-	stays := !slices.Contains(o.foxmq.answers, "closed")
-	refused := !stays && strings.HasPrefix(o.foxmq.answers[0], "CONNACK ")
+	stays := !slices.Contains(o.today.answers, "closed")
+	refused := !stays && strings.HasPrefix(o.today.answers[0], "CONNACK ")
 	if o.verb == "publish" && stays || o.verb == "connect" && refused {
-		o.mosquitto.answers = slices.Clone(o.foxmq.answers)
+		o.other.answers = slices.Clone(o.today.answers)
 	}
 }
 
 func closeForLargeWill(o outcome) {
 	if o.has("will") && o.number("pad") > payloadLimit && o.client == o.receiver {
-		o.mosquitto.forget("CONNACK 87")
+		o.other.forget("CONNACK 87")
 	}
 }
 
 func allowOnePubrec(o outcome) {
-	if o.has("twice") && len(o.mosquitto.answers) == len(o.foxmq.answers)+1 {
-		o.mosquitto.answers = slices.Compact(o.mosquitto.answers)
+	if o.has("twice") && len(o.other.answers) == len(o.today.answers)+1 {
+		o.other.answers = slices.Compact(o.other.answers)
 	}
 }
 
@@ -161,24 +161,24 @@ func acceptUnknownID(o outcome) {
 }
 
 func acceptUnusedLevel(o outcome) {
-	if o.verb != "unsubscribe" || len(o.mosquitto.answers) != 1 {
+	if o.verb != "unsubscribe" || len(o.other.answers) != 1 {
 		return
 	}
 
-	words := strings.Fields(o.mosquitto.answers[0]) // the packet's type, then a code for each filter
+	words := strings.Fields(o.other.answers[0]) // the packet's type, then a code for each filter
 	for i, filter := range o.all("filter") {
 		_, used := o.subscribed(o.client)[filter]
 		if strings.HasPrefix(filter, "$") && !isShared(filter) && !used && i+1 < len(words) && words[i+1] == "00" {
 			words[i+1] = "11"
 		}
 	}
-	o.mosquitto.answers[0] = strings.Join(words, " ")
+	o.other.answers[0] = strings.Join(words, " ")
 }
 
 func acceptErrorCodes(o outcome) {
-	if !slices.Contains(o.mosquitto.answers, "closed") || !slices.Contains(o.foxmq.answers, "closed") {
+	if !slices.Contains(o.other.answers, "closed") || !slices.Contains(o.today.answers, "closed") {
 		return
 	}
-	o.mosquitto.forget("DISCONNECT 81", "DISCONNECT 82")
-	o.foxmq.forget("DISCONNECT 81", "DISCONNECT 82", "DISCONNECT 90", "CONNACK 81", "CONNACK 82", "CONNACK 90")
+	o.other.forget("DISCONNECT 81", "DISCONNECT 82")
+	o.today.forget("DISCONNECT 81", "DISCONNECT 82", "DISCONNECT 90", "CONNACK 81", "CONNACK 82", "CONNACK 90")
 }

@@ -38,11 +38,14 @@ var (
 // generator writes a random script. It knows nothing of what the brokers answer.
 type generator struct {
 	*rand.Rand
-	setup   setup
-	script  script
-	emptied map[string]bool // a topic gets one empty message, so that no two messages are alike
-	waits   int             // how many more short intervals the script may have; each takes seconds
-	hard    int             // how many more messages picky clients may hold; a full window would stop the barrier
+	setup     setup
+	script    script
+	emptied   map[string]bool // a topic gets one empty message, so that no two messages are alike
+	waits     int             // how many more short intervals the script may have; each takes seconds
+	actors    []*actor        // those of the extended script
+	group     string          // the shared subscription of the extended script
+	snapshots bool            // the extended script has snapshots, and therefore holds no message at QoS 2
+	hard      int             // how many more messages picky clients may hold; a full window would stop the barrier
 }
 
 // actor is a client, with the habits that it keeps over its connections.
@@ -53,12 +56,15 @@ type actor struct {
 	habits  string
 	keeps   bool // it usually wants a persistent session
 	online  bool
+
+	subscription string // in the extended setup, the options of the SUBSCRIBE that follows each CONNECT
 }
 
-func setupOf(seed uint64) setup { return []setup{guarded, open}[seed%2] }
-
-func generate(seed uint64) script {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), setup: setupOf(seed), emptied: map[string]bool{}, hard: 4}
+func generate(seed uint64, s setup) script {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), setup: s, emptied: map[string]bool{}, hard: 4}
+	if s == extended {
+		return g.extendedScript()
+	}
 	if g.chance(20) {
 		g.waits = 2
 	}

@@ -32,24 +32,36 @@ type message struct {
 
 func newMessage(space namespace, p *mqtt.Publish) message {
 	m := message{topic: space.remove(p.Topic), payload: string(p.Payload), qos: p.QoS, retain: p.Retain, dup: p.Dup}
-	if len(p.Payload) > 40 {
+	if len(p.Payload) > 40 && !m.isNotice() {
 		m.payload = fmt.Sprintf("%.10s (%d bytes, CRC %x)", p.Payload, len(p.Payload), crc32.ChecksumIEEE(p.Payload))
 	}
 	for _, id := range p.SubscriptionIDs {
 		m.ids |= 1 << id
 	}
 
-	if len(p.Forward) > 0 {
-		m.properties = fmt.Sprintf(" properties=%q", p.Forward)
-	}
+	var own mqtt.UserProperties
+	others := mqtt.CutUserProperties(p.Forward, func(name, value string) bool {
+		isOwn := strings.HasPrefix(name, propertyPrefix)
+		if isOwn {
+			own = own.Add(name, value)
+		}
+		return isOwn
+	})
+
+	m.properties = when(len(others) > 0, fmt.Sprintf(" properties=%q", others)) + describeProperties(own)
 	if p.HasExpiry {
 		m.properties += fmt.Sprintf(" expiry=%dh", (int64(p.Expiry)+1800)/3600)
 	}
 	return m
 }
 
+func (m message) isNotice() bool { return strings.HasPrefix(m.topic, "$foxmq/") }
+
 func (m message) String() string {
 	text := fmt.Sprintf("%q %q qos=%d", m.topic, m.payload, m.qos)
+	if m.isNotice() {
+		text = fmt.Sprintf("%q %s qos=%d", m.topic, m.payload, m.qos) // JSON is hard to read in quotes
+	}
 	text += when(m.retain, " retain") + when(m.dup, " dup") + when(m.beforeSuback, " before SUBACK")
 	for id := range 64 {
 		text += when(m.ids&(1<<id) != 0, fmt.Sprintf(" id=%d", id))
@@ -74,6 +86,55 @@ func describeConnack(p *mqtt.Connack) string {
 		when(lacking, " lacks features") +
 		when(p.HasSessionExpiry, fmt.Sprint(" session=", p.SessionExpiry)) +
 		when(p.HasServerKeepAlive && p.ServerKeepAlive < 65535, fmt.Sprint(" keepalive=", p.ServerKeepAlive))
+}
+
+// describeDetails returns the parts of an answer that only a release is expected to have in common
+// with today's FoxMQ. Reason strings are among them, because FoxMQ's clients compare some.
+func describeDetails(packet mqtt.Packet) string {
+	explain := func(reason string, properties mqtt.UserProperties) string {
+		return when(reason != "", " ("+reason+")") + describeProperties(properties)
+	}
+
+	switch p := packet.(type) {
+	case *mqtt.Connack:
+		return describeLimits(p) + explain(p.ReasonString, p.UserProperties)
+	case *mqtt.Puback:
+		return explain(p.ReasonString, p.UserProperties)
+	case *mqtt.Pubrec:
+		return explain(p.ReasonString, p.UserProperties)
+	case *mqtt.Suback:
+		return explain(p.ReasonString, p.UserProperties)
+	case *mqtt.Unsuback:
+		return explain(p.ReasonString, p.UserProperties)
+	case *mqtt.Disconnect:
+		return explain(p.ReasonString, p.UserProperties)
+	}
+	return ""
+}
+
+func describeLimits(p *mqtt.Connack) string {
+	if p.MaximumPacketSize == 0 {
+		return "" // a refusal, or MQTT 3
+	}
+	return fmt.Sprintf(" limits=%d/%d/%d", p.ReceiveMaximum, p.MaximumPacketSize, p.TopicAliasMaximum)
+}
+
+func describeProperties(all mqtt.UserProperties) (text string) {
+	for name, value := range all.All() {
+		text += " " + name + "=" + value
+	}
+	return text
+}
+
+// rewrite changes every text in the inbox.
+func (in *inbox) rewrite(change func(string) string) {
+	in.answers = container.Map(in.answers, change)
+	for i := range in.messages {
+		m := &in.messages[i]
+		m.topic = change(m.topic)
+		m.payload = change(m.payload)
+		m.properties = change(m.properties)
+	}
 }
 
 func (in *inbox) equal(other *inbox) bool {

@@ -11,11 +11,12 @@ import (
 type namespace string
 
 // add inserts the namespace into a topic or filter, behind any levels that must come first.
+// A name that had "~" in the script has it already.
 func (n namespace) add(name string) string {
 	kept := 0
 	switch {
-	case name == "":
-		return ""
+	case name == "" || strings.Contains(name, string(n)):
+		return name
 	case strings.HasPrefix(name, "$share/"):
 		kept = 2
 	case name[0] == '$' || name[0] == '/':
@@ -47,6 +48,7 @@ func (n namespace) connect(s step) *mqtt.Connect {
 		ReceiveMaximum:    uint16(s.number("receive")),
 		TopicAliasMaximum: uint16(s.number("aliases")),
 		MaximumPacketSize: uint32(s.number("max-packet")),
+		UserProperties:    s.properties(),
 	}
 	if !s.has("no-id") {
 		p.ClientID = string(n) + s.client + s.text("id")
@@ -71,6 +73,7 @@ func (n namespace) publish(s step) *mqtt.Publish {
 		ContentType:     s.text("type"),
 		ResponseTopic:   s.text("reply"),
 		CorrelationData: []byte(s.text("correlation")),
+		UserProperties:  s.properties(),
 	}
 	for _, value := range s.all("property") {
 		properties.UserProperties = properties.UserProperties.Add("key", value)
@@ -89,7 +92,7 @@ func (n namespace) publish(s step) *mqtt.Publish {
 }
 
 func (n namespace) subscribe(s step) *mqtt.Subscribe {
-	p := &mqtt.Subscribe{SubscriptionID: uint32(s.number("id"))}
+	p := &mqtt.Subscribe{SubscriptionID: uint32(s.number("id")), UserProperties: s.properties()}
 	for _, filter := range s.all("filter") {
 		p.Subscriptions = append(p.Subscriptions, mqtt.Subscription{
 			Filter:            n.add(filter),

@@ -23,10 +23,17 @@ const surelyExpired = 3500 * time.Millisecond
 // player plays a script against one broker.
 type player struct {
 	broker   *broker
+	setup    setup
+	detailed bool // the other broker is a FoxMQ too, so answers are noted with all their details
 	space    namespace
 	clients  map[string]*connection
 	director *connection // publishes the markers of barriers
 	markers  int
+
+	aliases       aliases
+	queue         queue
+	hasQuota      bool
+	hasKeyedGroup bool
 
 	// These are about the current step.
 	inboxes  map[string]*inbox
@@ -36,10 +43,16 @@ type player struct {
 	cutProbes map[string]uint16 // by client: a probe that a close has interrupted, whose PUBREL is still due
 }
 
-func newPlayer(b *broker, space namespace) *player {
-	p := &player{broker: b, space: space, clients: map[string]*connection{}, inboxes: map[string]*inbox{}}
-	p.cutProbes = map[string]uint16{}
-	p.director = p.open(step{"director", "connect", []string{"user=admin"}})
+func (c comparison) newPlayer(b *broker, space namespace) *player {
+	p := &player{
+		broker: b, setup: c.setup, detailed: c.release != "", space: space,
+		clients: map[string]*connection{}, inboxes: map[string]*inbox{}, cutProbes: map[string]uint16{},
+		aliases: aliases{space: space},
+		queue:   queue{failures: map[string]int{}, blamed: map[string]bool{}},
+	}
+
+	login := strings.Fields(when(c.setup != extended, "user=admin"))
+	p.director = p.open(step{"director", "connect", login})
 	return p
 }
 
@@ -70,7 +83,7 @@ func (p *player) deliver(client string, m message) {
 		m.properties = ""
 	}
 	in := p.inbox(client)
-	in.messages = append(in.messages, m)
+	in.messages = append(in.messages, m.withoutPosition())
 }
 
 // play does one step, and waits for all that follows from it.
@@ -80,17 +93,26 @@ func (p *player) play(s step) {
 		return
 	}
 
-	p.act(s)
-	p.settle()
+	p.act(p.aliases.resolve(s))
+	p.settleFully()
 	if p.expiring {
 		p.expiring = false
 		time.Sleep(surelyExpired)
 		p.mark() // wakes an idle Mosquitto, which looks at its timers after the packets
 		p.settle()
 	}
+
+	for _, client := range slices.Sorted(maps.Keys(p.inboxes)) {
+		p.inboxes[client].rewrite(p.aliases.replace)
+	}
 }
 
 func (p *player) act(s step) {
+	if s.client == operator {
+		p.operate(s)
+		return
+	}
+
 	c := p.clients[s.client]
 	if c == nil && !s.connects() {
 		p.inbox(s.client).answers = []string{"closed"} // by this broker alone, with an excuse
@@ -107,14 +129,14 @@ func (p *player) act(s step) {
 	case "interrupt":
 		p.interrupt(s)
 	case "subscribe":
-		request := p.space.subscribe(s)
-		request.PacketID = c.expect(mqtt.TypeSuback)
-		c.send(sloppy{request, s})
+		p.subscribe(c, s)
 	case "unsubscribe":
 		filters := container.Map(s.all("filter"), p.space.add)
 		c.send(sloppy{&mqtt.Unsubscribe{PacketID: c.expect(mqtt.TypeUnsuback), Filters: filters}, s})
 	case "ack":
 		c.acknowledgeHeld(s.has("backwards"))
+	case "finish", "reject":
+		p.work(c, s)
 	case "stray":
 		c.send(strays[s.text("packet")]...)
 	case "disconnect", "drop":
@@ -165,6 +187,9 @@ func (p *player) connect(s step) {
 	switch {
 	case old.online() && s.has("hasty"):
 		old.acknowledgeSingly()
+	case old.online() && p.detailed:
+		old.reportAcks()
+		old.confirm("barrier/nobody", "")
 	case old.online():
 		p.awaitAcknowledged(old)
 	}
@@ -190,6 +215,9 @@ func (p *player) connect(s step) {
 		return
 	}
 	c.joinBarriers()
+	if s.has("filter") {
+		p.join(c, s)
+	}
 
 	// A full session may close the connection as soon as its backlog is acknowledged.
 	if s.has("meanwhile") {
@@ -199,6 +227,24 @@ func (p *player) connect(s step) {
 			p.cutProbes[s.client] = c.probeID
 		}
 	}
+}
+
+// join subscribes within the step "connect", once all that follows from the connection has happened.
+func (p *player) join(c *connection, s step) {
+	if s.has("resume") {
+		p.settleFully()
+	} else {
+		p.settle() // jobs that are kept for the client rest until it has subscribed
+	}
+	p.subscribe(c, s)
+}
+
+func (p *player) subscribe(c *connection, s step) {
+	p.hasKeyedGroup = p.hasKeyedGroup || slices.ContainsFunc(s.all("filter"), isKeyed)
+
+	request := p.space.subscribe(s)
+	request.PacketID = c.expect(mqtt.TypeSuback)
+	c.send(sloppy{request, s})
 }
 
 func (p *player) publish(c *connection, s step) {
@@ -261,6 +307,7 @@ func (p *player) leave(c *connection, s step) {
 	}
 	if s.verb == "disconnect" {
 		bye := &mqtt.Disconnect{HasSessionExpiry: s.has("session"), SessionExpiry: uint32(s.number("session"))}
+		bye.UserProperties = s.properties()
 		if s.has("with-will") {
 			bye.Code = 0x04
 		}

@@ -5,7 +5,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
 )
+
+const propertyPrefix = "foxmq-"
 
 // step is a line of a script: a client's name, a verb, and options such as "qos=1" or "retain".
 // Values are escaped as in URLs. README.md lists the verbs and their options.
@@ -59,6 +63,17 @@ func (s step) text(option string) string { return strings.Join(s.all(option), ""
 func (s step) number(option string) int {
 	n, _ := strconv.Atoi(s.text(option))
 	return n
+}
+
+// properties returns the options that are FoxMQ's user properties, such as "foxmq-job=1".
+func (s step) properties() (all mqtt.UserProperties) {
+	for _, word := range s.options {
+		if name, escaped, _ := strings.Cut(word, "="); strings.HasPrefix(name, propertyPrefix) {
+			value, _ := url.PathUnescape(escaped)
+			all = all.Add(name, value)
+		}
+	}
+	return all
 }
 
 // shrink removes lines, and then options, for as long as the script still fails.

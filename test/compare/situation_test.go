@@ -20,8 +20,9 @@ type situation struct {
 type outcome struct {
 	situation
 	receiver  string
-	mosquitto *inbox
-	foxmq     *inbox
+	ofRelease bool // both brokers are FoxMQ
+	other     *inbox
+	today     *inbox
 }
 
 // lastConnect returns a client's last earlier step "connect".
@@ -82,3 +83,5 @@ func (o outcome) matches(name string) (count int) {
 }
 
 func isShared(filter string) bool { return strings.HasPrefix(filter, "$share/") }
+
+func isKeyed(filter string) bool { return strings.HasPrefix(filter, "$share/foxmq-by-") }
