@@ -1,6 +1,6 @@
 // Package clients tests FoxMQ's own clients for Go, Python and JavaScript: one list of scenarios for
 // their behaviour, agents that meet faults, each package's own tests and installation, and the
-// packages of an earlier release.
+// packages and nodes of earlier releases.
 //
 // Set PYTHONPATH or NODE_PATH to try other versions of the libraries below them.
 package clients

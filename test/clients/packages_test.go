@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
@@ -109,16 +110,29 @@ func (sh shell) write(name, text string) {
 // The page's next block of text has what it must print.
 func (sh shell) runExample(page, language, program, file string) {
 	sh.t.Helper()
+	sh.runExampleOn(1, filepath.Join(root, page), language, program, file)
+}
+
+// runExampleOn does the same on a number of nodes, with the path of a page.
+func (sh shell) runExampleOn(nodes int, page, language, program, file string) {
+	sh.t.Helper()
 	pattern := "(?s)```" + language + "\n(.*?)```.*?```(?:output|text)\n(.*?)```"
-	blocks := regexp.MustCompile(pattern).FindStringSubmatch(read(sh.t, filepath.Join(root, page)))
+	blocks := regexp.MustCompile(pattern).FindStringSubmatch(read(sh.t, page))
 	if blocks == nil {
 		sh.t.Fatalf("%s has no example in %s with its output", page, language)
 	}
 	sh.write(file, blocks[1])
 
-	c := cluster.New(sh.t, withUsers(sh.t, root+"/examples/permissions.toml", "alice"))
-	sh.env = []string{"FOXMQ_SERVERS=" + c.Nodes[0].MQTT, "FOXMQ_USER=alice", "FOXMQ_PASSWORD=" + password}
+	config := withUsers(sh.t, root+"/examples/permissions.toml", "alice")
+	config.Nodes = nodes
+	sh.env = aliceOn(cluster.New(sh.t, config))
 	if got := sh.run(program, file); got != blocks[2] {
 		sh.t.Errorf("the example of %s prints\n%swant\n%s", page, got, blocks[2])
 	}
+}
+
+// aliceOn returns the variables with which the programs of the pages log in to a cluster.
+func aliceOn(c *cluster.Cluster) []string {
+	servers := container.Map(c.Nodes, func(n *cluster.Node) string { return n.MQTT })
+	return []string{"FOXMQ_SERVERS=" + strings.Join(servers, ","), "FOXMQ_USER=alice", "FOXMQ_PASSWORD=" + password}
 }

@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"encoding/json"
 	"net/http"
 	"path/filepath"
 	"strconv"
@@ -113,36 +112,14 @@ func (s *swarm) retained(filter string) map[string]string {
 
 func (s *swarm) ask(node *cluster.Node, method, path string, body, answer any) {
 	s.t.Helper()
-	code, text := node.Request(node.Token(), method, path, body)
-	if code >= http.StatusMultipleChoices {
-		s.t.Fatalf("%s %s: %d %s", method, path, code, text)
-	}
-	if answer != nil {
-		kit.Must(s.t, json.Unmarshal(text, answer))
-	}
+	ask(s.t, node, method, path, body, answer)
 }
 
 func (s *swarm) createQueue(name, filter string) {
 	s.ask(s.witness, http.MethodPut, "/v1/queues/"+name, map[string]string{"filter": filter}, nil)
 }
 
-type queueRow struct {
-	Name                   string
-	Members, Waiting, Dead int
-	InFlight               int `json:"in_flight"`
-}
-
-// queue returns a queue, or the zero value if it does not exist.
-func (s *swarm) queue(name string) queueRow {
-	var answer struct{ Queues []queueRow }
-	s.ask(s.witness, http.MethodGet, "/v1/queues", nil, &answer)
-	for _, queue := range answer.Queues {
-		if queue.Name == name {
-			return queue
-		}
-	}
-	return queueRow{}
-}
+func (s *swarm) queue(name string) queueRow { return queueOn(s.t, s.witness, name) }
 
 // take removes the waiting messages from a queue, and returns their payloads.
 func (s *swarm) take(queue string) (payloads []string) {

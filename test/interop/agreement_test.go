@@ -25,7 +25,7 @@ type running struct {
 
 func launch(t *testing.T, name string, args ...string) *running {
 	t.Helper()
-	return launchWith(t, exampleEnv(), name, args...)
+	return launchWith(t, exampleEnv(thisCheckout), name, args...)
 }
 
 func launchWith(t *testing.T, env []string, name string, args ...string) *running {
@@ -100,8 +100,8 @@ func linesOfBoth(t *testing.T, a, b *running) (lines []string) {
 // NODE_PATH to try other versions of the libraries.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	for _, l := range languages(t) {
-		t.Run(l.name, func(t *testing.T) { testExamples(t, startExampleCluster(t), l) })
+	for _, l := range languages(t, thisCheckout, "") {
+		t.Run(l.name, func(t *testing.T) { testExamples(t, startExampleCluster(t, l.root), l) })
 	}
 }
 

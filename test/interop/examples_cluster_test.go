@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-const examplePermissions = "../../examples/permissions.toml"
+const examplePermissions = "/examples/permissions.toml"
 
 // exampleUsers are the users of testExamples. Each may connect to any node.
 var exampleUsers = strings.Fields(`seller dispatcher a b late owner heir first second third one two early watcher
@@ -28,8 +28,8 @@ type exampleCluster struct {
 	password string // of all users
 }
 
-func startExampleCluster(t *testing.T, change ...func(*foxmq.Options)) *exampleCluster {
-	permissions, err := os.ReadFile(examplePermissions)
+func startExampleCluster(t *testing.T, root string, change ...func(*foxmq.Options)) *exampleCluster {
+	permissions, err := os.ReadFile(root + examplePermissions)
 	kit.Must(t, err)
 
 	password, hash := users.NewSecret()
@@ -53,7 +53,7 @@ func startExampleCluster(t *testing.T, change ...func(*foxmq.Options)) *exampleC
 // launch runs an example, which logs in under the name in its first argument.
 func (c *exampleCluster) launch(t *testing.T, l language, example string, args ...string) *running {
 	t.Helper()
-	env := append(exampleEnv(), "FOXMQ_PASSWORD="+c.password)
+	env := append(exampleEnv(l.root), "FOXMQ_PASSWORD="+c.password)
 	return launchWith(t, env, l.program, append([]string{fmt.Sprintf(l.example, example)}, args...)...)
 }
 
@@ -83,7 +83,7 @@ func (c *exampleCluster) get(t *testing.T, topic string) string {
 }
 
 func TestTheGuideQuotesThePermissionsOfTheExamples(t *testing.T) {
-	file, err := os.ReadFile(examplePermissions)
+	file, err := os.ReadFile(thisCheckout + examplePermissions)
 	kit.Must(t, err)
 	guide, err := os.ReadFile("../../docs/coordinating.md")
 	kit.Must(t, err)

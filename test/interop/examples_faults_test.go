@@ -13,7 +13,7 @@ import (
 
 func TestExamplesRecover(t *testing.T) {
 	t.Parallel()
-	for _, l := range languages(t) {
+	for _, l := range languages(t, thisCheckout, "") {
 		t.Run(l.name, func(t *testing.T) {
 			addr := foxmqtest.Start(t, 1).Addr(0)
 			t.Run("lost answer", func(t *testing.T) { testLostAnswer(t, l, addr) })

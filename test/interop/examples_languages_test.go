@@ -3,21 +3,25 @@ package interop
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
+
+// thisCheckout is the root of today's examples and packages.
+const thisCheckout = "../.."
 
 // language says how to run the examples that are written in it.
 type language struct {
 	name    string
 	program string
 	example string // the format of the first argument, which names the example
+	root    string // has the folders examples and clients
 }
 
-func pythonExamples(t *testing.T) language {
+func pythonExamples(t *testing.T, root string) language {
 	t.Helper()
 	needPaho(t)
 
@@ -27,40 +31,37 @@ func pythonExamples(t *testing.T) language {
 		kit.Must(t, err)
 	}
 
-	return language{"python", debianPython, "../../examples/python/%s.py"}
+	return language{"python", debianPython, root + "/examples/python/%s.py", root}
 }
 
-// languages returns the languages of the examples, and builds the one in Go.
-func languages(t *testing.T) []language {
+// languages returns the languages of the examples below a root. It builds the one in Go, with the
+// packages of a release, or with today's if that is empty.
+func languages(t *testing.T, root, release string) []language {
 	t.Helper()
-	inPython := pythonExamples(t)
+	inPython := pythonExamples(t, root)
 	if _, err := os.Stat("/usr/share/nodejs/mqtt"); err != nil {
 		missing(t, "node-mqtt")
 	}
 
-	binary := filepath.Join(t.TempDir(), "swarm")
-	if out, err := exec.Command("go", "build", "-o", binary, "../../examples/swarm").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
 	return []language{
 		inPython,
-		{"javascript", need(t, "node"), "../../examples/javascript/%s.js"},
-		{"go", binary, "%s"},
+		{"javascript", need(t, "node"), root + "/examples/javascript/%s.js", root},
+		{"go", cluster.BuildProgram(t, root+"/examples/swarm", release), "%s", root},
 	}
 }
 
 // launch runs an example without a login.
 func (l language) launch(t *testing.T, example string, args ...string) *running {
 	t.Helper()
-	return launch(t, l.program, append([]string{fmt.Sprintf(l.example, example)}, args...)...)
+	return launchWith(t, exampleEnv(l.root), l.program, append([]string{fmt.Sprintf(l.example, example)}, args...)...)
 }
 
-// exampleEnv lets the examples find this checkout's packages and Debian's libraries, unless
+// exampleEnv lets the examples find the packages below a root, and Debian's libraries, unless
 // NODE_PATH or PYTHONPATH has others.
-func exampleEnv() []string {
+func exampleEnv(root string) []string {
 	return append(os.Environ(),
 		"FOXMQ_PASSWORD=", "PYTHONDONTWRITEBYTECODE=1",
 		"PYTHONUNBUFFERED=", // Python writes whole lines only if it buffers them
-		"PYTHONPATH="+os.Getenv("PYTHONPATH")+":../../clients/python",
+		"PYTHONPATH="+os.Getenv("PYTHONPATH")+":"+root+"/clients/python",
 		"NODE_PATH="+os.Getenv("NODE_PATH")+":"+nodeModules)
 }

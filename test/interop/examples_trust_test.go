@@ -22,8 +22,8 @@ const exampleToken = "the-admin-token-of-the-examples"
 // Python has all examples, and those in other languages use the same topics.
 func TestExamplesUnderADraftedFile(t *testing.T) {
 	t.Parallel()
-	l := pythonExamples(t)
-	c := startExampleCluster(t, func(o *foxmq.Options) {
+	l := pythonExamples(t, thisCheckout)
+	c := startExampleCluster(t, l.root, func(o *foxmq.Options) {
 		o.AdminAddr = "127.0.0.1:0"
 		o.AdminToken = exampleToken
 	})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 const module = "github.com/foxmq/foxmq"
@@ -70,10 +71,30 @@ func TestExamples(t *testing.T) {
 	if version := run(t, work, nil, "./foxmq", "version"); !strings.Contains(version, commit[:12]) {
 		t.Errorf("installed at %s, the command says it is %s", commit, version)
 	}
-	t.Run("embedded", func(t *testing.T) { testOrder(t, filepath.Join(program, "bin", "embedded")) })
-	t.Run("hooks", func(t *testing.T) { testHook(t, filepath.Join(program, "bin", "hooks")) })
+	testEmbedding(t, func(_ *testing.T, example string) string { return filepath.Join(program, "bin", example) })
+}
+
+// TestReleasedExamples runs the releases' examples that embed nodes, with today's module.
+func TestReleasedExamples(t *testing.T) {
+	if testing.Short() {
+		t.Skip("links several programs")
+	}
+	for _, release := range cluster.ReleasesSince("0.5.0") {
+		t.Run(release, func(t *testing.T) {
+			examples := cluster.ReleasedFiles(t, release, "examples") + "/examples/"
+			testEmbedding(t, func(t *testing.T, example string) string {
+				return cluster.BuildProgram(t, examples+example, "")
+			})
+		})
+	}
+}
+
+// testEmbedding runs the examples that embed nodes. binary returns the path of each.
+func testEmbedding(t *testing.T, binary func(t *testing.T, example string) string) {
+	t.Run("embedded", func(t *testing.T) { testOrder(t, binary(t, "embedded")) })
+	t.Run("hooks", func(t *testing.T) { testHook(t, binary(t, "hooks")) })
 	t.Run("disputed_bid", func(t *testing.T) {
-		out := run(t, program, nil, "bin/disputed_bid")
+		out := run(t, t.TempDir(), nil, binary(t, "disputed_bid"))
 		if strings.Count(out, "proven in") != 2 || strings.Count(out, "rejected:") != 1 ||
 			!strings.Contains(out, "first:") {
 			t.Error(out)

@@ -1,9 +1,9 @@
-// Makes the scenarios' calls in JavaScript. behaviour_test.go describes the protocol.
+// Makes the scenarios' calls in JavaScript. The argument is the package's folder. behaviour_driver_test.go describes the protocol.
 'use strict'
 
-const { on, EventEmitter } = require('node:events')
+const { once, EventEmitter } = require('node:events')
 const readline = require('node:readline')
-const foxmq = require('../../../clients/javascript')
+const foxmq = require(process.argv[2])
 
 const PATIENCE = 60000
 const handles = new Map()
@@ -131,16 +131,22 @@ class Step {
   }
 
   async work () {
-    const client = this.handle
-    const events = new EventEmitter()
-    const seen = on(events, 'job')
-    const worker = await client.work(this.topic, async (job) => {
-      events.emit('job', job)
-      if (job.text === 'fail') throw new Error('the job fails')
-      if (job.responseTopic) await client.reply(job, Buffer.concat([Buffer.from('re:'), job.payload]))
-    }, { filter: this.text('filter'), settings: { 'max-attempts': 2 } })
+    const jobs = new Jobs(this.handle, 'hold' in this.fields)
+    jobs.worker = await this.handle.work(this.topic, (job) => jobs.run(job), {
+      filter: this.text('filter'),
+      concurrency: Number(this.text('concurrency') ?? 1),
+      settings: { 'max-attempts': Number(this.text('attempts') ?? 2) },
+      timeout: this.timeout
+    })
+    return jobs
+  }
 
-    return { next: async () => (await seen.next()).value[0], close: () => worker.stop() }
+  finish () {
+    for (const payload of this.words) this.handle.held.get(payload.toString())()
+  }
+
+  holds () {
+    return result([String(this.handle.stream.values.has(this.topic))])
   }
 
   async next () {
@@ -152,6 +158,12 @@ class Step {
     const payloads = []
     while (!payloads.at(-1)?.equals(this.words[0])) payloads.push((await this.handle.next(this.timeout)).payload)
     return result(payloads)
+  }
+
+  async collect () {
+    const payloads = []
+    while (payloads.length < Number(this.words[0].toString())) payloads.push((await this.handle.next(this.timeout)).payload)
+    return result(payloads.sort(Buffer.compare))
   }
 }
 
@@ -181,6 +193,36 @@ class Changes extends Inbox {
   }
 }
 
+/** A worker, with the jobs that its handler was called with. */
+class Jobs {
+  constructor (client, holds) {
+    this.client = client
+    this.holds = holds
+    /** By payload, the functions that let running jobs end. */
+    this.held = new Map()
+    this.seen = []
+    this.events = new EventEmitter()
+  }
+
+  async run (job) {
+    this.seen.push(job)
+    this.events.emit('job')
+
+    if (this.holds) return new Promise((resolve) => this.held.set(job.text, resolve))
+    if (job.text === 'fail') throw new Error('the job fails')
+    if (job.responseTopic) await this.client.reply(job, Buffer.concat([Buffer.from('re:'), job.payload]))
+  }
+
+  async next (timeout) {
+    if (this.seen.length === 0) await once(this.events, 'job', { signal: AbortSignal.timeout(timeout) })
+    return this.seen.shift()
+  }
+
+  close () {
+    return this.worker.stop()
+  }
+}
+
 function describe (message) {
   const own = Object.entries(message.properties).filter(([name]) => !name.startsWith('foxmq-'))
   return result([message.topic, message.payload], {
@@ -196,6 +238,8 @@ function describe (message) {
 }
 
 function kindOf (error) {
+  if (error.cause?.name === 'TimeoutError') return ['timeout']
+  if (error.message.endsWith(' is not a function')) return ['missing']
   if (error instanceof TypeError || error instanceof RangeError) return ['invalid']
   if (error.code === 'refused') return ['refused', `0x${error.reasonCode?.toString(16).toUpperCase()}`]
   return [error.code ?? error.name]

@@ -1,7 +1,8 @@
-"""Makes the scenarios' calls in Python. The argument is blocking or asyncio. behaviour_test.go describes the protocol."""
+"""Makes the scenarios' calls in Python. The argument is blocking or asyncio. behaviour_driver_test.go describes the protocol."""
 
 import asyncio
 import base64
+import concurrent.futures
 import inspect
 import json
 import logging
@@ -15,6 +16,7 @@ BLOCKING = sys.argv[1] == "blocking"
 KINDS = [
     (foxmq.Conflict, "conflict"), (foxmq.Refused, "refused"), (foxmq.Timeout, "timeout"), (foxmq.UnknownOutcome, "unknown"),
     (foxmq.ClaimLost, "claim-lost"), (foxmq.Closed, "closed"), (foxmq.TakenOver, "taken-over"), ((TypeError, ValueError), "invalid"),
+    (queue.Empty, "timeout"), (AttributeError, "missing"),
 ]
 
 if BLOCKING:
@@ -127,10 +129,23 @@ class Step:
         return await done(self.handle.claim(self.topic, timeout=self.timeout))
 
     async def work(self):
-        jobs = Jobs(self.handle)
+        jobs = Jobs(self.handle, "hold" in self.fields)
         handler = jobs.run if BLOCKING else jobs.run_async
-        jobs.worker = await done(self.handle.work(self.topic, handler, filter=self.text("filter"), settings={"max-attempts": 2}))
+        options = {
+            "filter": self.text("filter"),
+            "concurrency": int(self.text("concurrency") or 1),
+            "settings": {"max-attempts": int(self.text("attempts") or 2)},
+            "timeout": self.timeout,
+        }
+        jobs.worker = await done(self.handle.work(self.topic, handler, **options))
         return jobs
+
+    async def finish(self):
+        for payload in self.words:
+            self.handle.held.pop(payload).set_result(None)
+
+    async def holds(self):
+        return [json.dumps(self.topic in self.handle.stream.state)], {}
 
     async def next(self):
         return describe(await self.handle.next(self.timeout))
@@ -140,6 +155,9 @@ class Step:
         while payloads[-1:] != self.words:
             payloads.append((await self.handle.next(self.timeout)).payload)
         return payloads, {}
+
+    async def collect(self):
+        return sorted([(await self.handle.next(self.timeout)).payload for _ in range(int(self.words[0]))]), {}
 
 
 class Inbox:
@@ -158,18 +176,28 @@ class Inbox:
 class Jobs:
     """A worker, with the jobs that its handler was called with."""
 
-    def __init__(self, client):
+    def __init__(self, client, holds):
         self.client = client
+        self.holds = holds
+        self.held = {}  # by payload, the futures that running jobs wait for
         self.seen = queue.Queue()
 
+    def hold(self, job):
+        finished = self.held[job.payload] = concurrent.futures.Future()
+        self.seen.put(job)
+        return finished
+
     def run(self, job):
+        if self.holds:
+            return self.hold(job).result()
+
         self.seen.put(job)
         if job.payload == b"fail":
             raise RuntimeError("the job fails")
         return job.response_topic and self.client.reply(job, b"re:" + job.payload)
 
     async def run_async(self, job):
-        await done(self.run(job))
+        await done(asyncio.wrap_future(self.hold(job)) if self.holds else self.run(job))
 
     async def next(self, timeout):
         return await asyncio.to_thread(self.seen.get, timeout=timeout)
@@ -179,13 +207,14 @@ class Jobs:
 
 
 def describe(message):
+    properties = getattr(message, "all_properties", message.properties.items())  # 0.5.0 has only the mapping
     return [message.topic, message.payload], {
         "version": message.version,
         "retain": json.dumps(message.retain),
         "content-type": message.content_type,
         "response-topic": message.response_topic,
         "correlation": message.correlation_data,
-        "properties": " ".join(f"{name}:{value}" for name, value in message.all_properties if not name.startswith("foxmq-")),
+        "properties": " ".join(f"{name}:{value}" for name, value in properties if not name.startswith("foxmq-")),
         "sender": message.sender_user,
         "attempt": str(getattr(message, "attempt", 0)),
     }

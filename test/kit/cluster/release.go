@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -28,6 +29,17 @@ func commitOf(t testing.TB, number string) string {
 	}
 	t.Fatalf("release %s is not in releases.txt", number)
 	return ""
+}
+
+// ReleasesSince returns the numbers of a release and of all later ones, oldest first.
+func ReleasesSince(first string) (numbers []string) {
+	for line := range strings.Lines(releases) {
+		number, _, _ := strings.Cut(line, " ")
+		if number == first || len(numbers) > 0 {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
 }
 
 // buildingRelease ensures that a process builds each release only once.
@@ -69,6 +81,32 @@ func ReleasedFiles(t testing.TB, number, folder string) string {
 		t.Skipf("left out: %s needs the files of release %s: %v", t.Name(), number, err)
 	}
 	return dir
+}
+
+// BuildProgram builds the Go program in a directory with the packages of a release, and returns its
+// path. An empty number means this version. It skips the test as Release does.
+func BuildProgram(t testing.TB, dir, number string) string {
+	t.Helper()
+	dir, err := filepath.Abs(dir)
+	kit.Must(t, err)
+	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	kit.Must(t, err)
+	files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
+
+	module, bin := "", filepath.Join(t.TempDir(), filepath.Base(dir))
+	args := []string{"build", "-o", bin}
+	if number != "" {
+		module = t.TempDir()
+		if err := checkOut(t, commitOf(t, number), module); err != nil {
+			t.Skipf("left out: %s needs the packages of release %s: %v", t.Name(), number, err)
+		}
+		args = append(args, "-trimpath") // as in Release, which compiles the same packages
+	}
+
+	// Files that are named one by one take their imports from the current module, wherever they are.
+	_, err = output(module, "go", append(args, files...)...)
+	kit.Must(t, err)
+	return bin
 }
 
 // checkOut writes the source code of a commit's program to an empty directory, and checks that the

@@ -1,4 +1,4 @@
-package clients
+package main
 
 import (
 	"bytes"
@@ -11,32 +11,23 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/foxmq/foxmq/client"
-	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/kit"
 )
 
-// goDriver makes the scenarios' calls with the Go client, as driver.py and driver.js do with the others.
-type goDriver struct {
-	t       *testing.T
+const (
+	patience         = time.Minute
+	sessionTakenOver = 0x8E
+)
+
+// driver has the clients, and the handles that their calls have returned.
+type driver struct {
 	handles map[string]any
 }
 
-func newGoDriver(t *testing.T) *goDriver {
-	d := &goDriver{t: t, handles: map[string]any{}}
-	t.Cleanup(func() {
-		for handle := range d.handles {
-			d.do(request{Handle: handle, Call: "close"})
-		}
-	})
-	return d
-}
-
-func (d *goDriver) do(r request) values {
-	timeout := kit.Patience
+func (d *driver) do(r request) values {
+	timeout := patience
 	if r.field("timeout") != "" {
 		timeout = seconds(r.field("timeout"))
 	}
@@ -45,7 +36,9 @@ func (d *goDriver) do(r request) values {
 
 	result, err := d.call(ctx, r)
 	if err != nil {
-		return failure(kindOf(err), err)
+		failure := words(strings.Fields(kindOf(err))...)
+		failure.Fields = map[string][]byte{"error": []byte(err.Error())}
+		return failure
 	}
 	if v, ok := result.(values); ok {
 		return v
@@ -59,7 +52,7 @@ func (d *goDriver) do(r request) values {
 func kindOf(err error) string {
 	refusal, refused := errors.AsType[*client.ReasonError](err)
 	switch {
-	case refused && refusal.Code == byte(mqtt.SessionTakenOver):
+	case refused && refusal.Code == sessionTakenOver:
 		return "taken-over"
 	case errors.As(err, new(*client.ConflictError)):
 		return "conflict"
@@ -78,7 +71,7 @@ func kindOf(err error) string {
 }
 
 // call returns values, a new handle, or nil.
-func (d *goDriver) call(ctx context.Context, r request) (any, error) {
+func (d *driver) call(ctx context.Context, r request) (any, error) {
 	if r.Call == "connect" {
 		return dial(ctx, r.values)
 	}
@@ -119,7 +112,7 @@ func callClient(ctx context.Context, c *client.Client, r request) (any, error) {
 		at, err := c.Publish(ctx, messageOf(r.values))
 		return versionOf(at), err
 	case "send":
-		return nil, sendAll(ctx, c, r.word(0), r.Words[1:])
+		return nil, sendAll(ctx, c, r.values)
 	case "first":
 		won, err := c.First(ctx, r.word(0), r.Words[1])
 		if won {
@@ -153,8 +146,10 @@ func callClient(ctx context.Context, c *client.Client, r request) (any, error) {
 		return c.Own(ctx, r.word(0), r.Words[1])
 	case "claim":
 		return c.Claim(ctx, r.word(0))
+	case "work":
+		return work(ctx, c, r.values)
 	}
-	return openInbox(ctx, c, r)
+	return subscribe(ctx, c, r.word(0))
 }
 
 func callClaim(ctx context.Context, claim *client.Claim, r request) (any, error) {
@@ -174,22 +169,31 @@ func callOwned(ctx context.Context, owned *client.Owned, r request) (any, error)
 }
 
 func callWatcher(ctx context.Context, w *client.Watcher, r request) (any, error) {
-	if r.Call == "close" {
+	switch r.Call {
+	case "close":
 		w.Close()
 		return nil, nil
+	case "holds":
+		holds := slices.ContainsFunc(w.Values(), func(value client.Retained) bool { return value.Topic == r.word(0) })
+		return words(strconv.FormatBool(holds)), nil
 	}
-	for {
-		change, err := w.Next(ctx)
-		if !change.Synced {
-			return values{Words: [][]byte{[]byte(change.Topic), change.Payload}}, err
+
+	return read(r, func() (values, error) {
+		for {
+			change, err := w.Next(ctx)
+			if !change.Synced {
+				return values{Words: [][]byte{[]byte(change.Topic), change.Payload}}, err
+			}
 		}
-	}
+	})
 }
 
-func sendAll(ctx context.Context, c *client.Client, topic string, payloads [][]byte) error {
+func sendAll(ctx context.Context, c *client.Client, v values) error {
+	qos := byte(number(cmp.Or(v.field("qos"), "2")))
 	var all []*client.Pending
-	for _, payload := range payloads {
-		pending, err := c.Send(ctx, client.Message{Topic: topic, Payload: payload, QoS: 2})
+	for _, payload := range v.Words[1:] {
+		m := client.Message{Topic: v.word(0), Payload: payload, QoS: qos, Retain: v.field("retain") != ""}
+		pending, err := c.Send(ctx, m)
 		if err != nil {
 			return err
 		}
@@ -222,77 +226,6 @@ func swap(ctx context.Context, c *client.Client, v values) error {
 	return err
 }
 
-// inbox has what the handler of a subscription or worker was called with.
-type inbox struct {
-	subscription *client.Subscription
-	deliveries   chan *client.Delivery
-	last         *client.Delivery // the one to reply to
-}
-
-func openInbox(ctx context.Context, c *client.Client, r request) (in *inbox, err error) {
-	in = &inbox{deliveries: make(chan *client.Delivery, 1<<16)}
-	handle := func(ctx context.Context, m *client.Delivery) error {
-		in.deliveries <- m
-		switch {
-		case r.Call == "work" && string(m.Payload) == "fail":
-			return errors.New("the job fails")
-		case r.Call == "work" && m.ResponseTopic != "":
-			return m.Reply(ctx, client.Message{Payload: slices.Concat([]byte("re:"), m.Payload), QoS: 1})
-		}
-		return nil
-	}
-
-	if r.Call == "work" {
-		queue := strings.TrimSuffix(r.word(0)+"/"+r.field("filter"), "/")
-		in.subscription, err = c.Work(ctx, queue, handle, client.QueueSetting("max-attempts", 2))
-	} else {
-		in.subscription, err = c.Subscribe(ctx, r.word(0), handle, client.WithSender())
-	}
-	return in, err
-}
-
-func (in *inbox) call(ctx context.Context, r request) (any, error) {
-	switch r.Call {
-	case "close":
-		in.subscription.Close()
-		<-in.subscription.Done()
-		return nil, nil
-	case "reply":
-		return nil, in.last.Reply(ctx, client.Message{Payload: r.Words[0], QoS: 1})
-	case "take":
-		return in.take(ctx, r.word(0))
-	}
-	return in.next(ctx)
-}
-
-func (in *inbox) next(ctx context.Context) (values, error) {
-	select {
-	case m := <-in.deliveries:
-		in.last = m
-		v := describe(m.Message, m.Place, m.Sender)
-		v.Fields["attempt"] = []byte(strconv.Itoa(m.Attempt))
-		return v, nil
-	case <-in.subscription.Done():
-		return values{}, in.subscription.Err()
-	case <-ctx.Done():
-		return values{}, ctx.Err()
-	}
-}
-
-// take returns the payloads up to a given one.
-func (in *inbox) take(ctx context.Context, last string) (payloads values, err error) {
-	for {
-		m, err := in.next(ctx)
-		if err != nil {
-			return payloads, err
-		}
-		payloads.Words = append(payloads.Words, m.Words[1])
-		if m.word(1) == last {
-			return payloads, nil
-		}
-	}
-}
-
 func seconds(text string) time.Duration {
 	d, _ := time.ParseDuration(text + "s") // zero if the field is missing
 	return d
@@ -311,8 +244,7 @@ func messageOf(v values) client.Message {
 		CorrelationData: v.Fields["correlation"],
 	}
 	if qos := v.field("qos"); qos != "default" {
-		level, _ := strconv.Atoi(cmp.Or(qos, "1"))
-		m.QoS = byte(level)
+		m.QoS = byte(number(cmp.Or(qos, "1")))
 	}
 	if condition := v.field("if"); condition != "" {
 		m.If = []client.Condition{client.Condition(condition)}
