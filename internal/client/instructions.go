@@ -71,7 +71,6 @@ func (in *Instructions) AddTo(p *mqtt.Publish) (err error) {
 // resending decides whether a Publisher may resend a message with a condition or an ID, and what a
 // refusal then means.
 type resending struct {
-	instructed  bool // its topic or its properties may tell the cluster what to do
 	conditional bool
 	inOrder     bool      // it must not take effect after a later message
 	id          string    // see Instructions.Once
@@ -86,13 +85,11 @@ type resending struct {
 
 func resendingOf(p *mqtt.Publish) (r resending) {
 	if p.Topic == envelope.Topic {
-		return resending{instructed: true, atomic: true}
+		return resending{atomic: true}
 	}
 
-	r.instructed = topic.IsForm(p.Topic)
 	r.conditional = strings.HasPrefix(p.Topic, topic.FirstPrefix)
 	if bytes.Contains(p.Forward, []byte("foxmq-")) {
-		r.instructed = true
 		f, _ := mqtt.ParseForward(p.Forward) // the server refuses invalid properties
 		r.conditional = r.conditional || f.UserProperties.Get(mqtt.IfProperty) != ""
 		r.owned = f.UserProperties.Get(mqtt.UntilProperty) != ""

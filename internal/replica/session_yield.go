@@ -38,22 +38,29 @@ func (all *sessions) indexYielding(s *session, sign int) {
 	}
 }
 
-// displace ends the account's latest yielding connection if the CONNECT would exceed its quota. That
-// would not help above a lowered quota. The argument old is the session that the CONNECT replaces, or nil.
+// displace ends as many of the account's latest yielding connections as the CONNECT needs to fit its
+// quota. If they are too few, all stay. The argument old is the session that the CONNECT replaces, or nil.
 func (m *Machine) displace(a *account.Account, c *command.Connect, old *session, res *effect.Result) {
-	list := m.sessions.yielding[a]
-	if len(list) == 0 || c.Yields&command.YieldsConnection != 0 {
+	yielding := int64(len(m.sessions.yielding[a]))
+	if yielding == 0 || c.Yields&command.YieldsConnection != 0 {
 		return
 	}
 
 	replacesOwn := old.heldBy(a) && old.connected
-	isFull := a.HasQuota() && a.Held(limit.PoolConnections) == a.Quota(limit.PoolConnections)
-	if replacesOwn || !isFull {
+	if replacesOwn || !a.HasQuota() {
 		return
 	}
 
-	s := list[len(list)-1]
-	m.endConnection(s, effect.Dismissed, res)
-	res.Effects[len(res.Effects)-1].Displaced = true
-	m.afterDisconnect(s, true, res)
+	quota := a.Quota(limit.PoolConnections)
+	if staying := a.Held(limit.PoolConnections) - yielding; staying >= quota {
+		return
+	}
+
+	for a.Held(limit.PoolConnections) >= quota {
+		list := m.sessions.yielding[a]
+		s := list[len(list)-1]
+		m.endConnection(s, effect.Dismissed, res)
+		res.Effects[len(res.Effects)-1].Displaced = true
+		m.afterDisconnect(s, true, res)
+	}
 }

@@ -55,6 +55,20 @@ func TestNoConnectionYieldsInVainAboveALoweredQuota(t *testing.T) {
 	}
 }
 
+func TestSeveralConnectionsYieldAboveALoweredQuota(t *testing.T) {
+	w := newTown(t, level.Yields, func(*limit.Limits) {})
+	members := []string{"first", "second", "third"}
+	for _, id := range members {
+		w.enter("ann", command.Connect{ClientID: id, Yields: command.YieldsConnection})
+	}
+	w.do(quotaOf("ann", limit.PoolConnections, 2))
+
+	admitted := w.guest("ann").admitted
+	if connected := where(members, w.Connected); !admitted || !slices.Equal(connected, members[:1]) {
+		t.Errorf("the newcomer is admitted: %v; these members are connected: %v", admitted, connected)
+	}
+}
+
 func TestYieldsWaitForTheirLevel(t *testing.T) {
 	w := newTown(t, level.Yields-1, func(*limit.Limits) {})
 	v := w.resident("ann")

@@ -142,15 +142,15 @@ type Entrant struct {
 
 // Enter counts a connection, unless its user has too many.
 func (us *Users) Enter(e Entrant) (*User, bool) {
-	u, yield := us.enter(e)
-	if yield != nil {
-		yield()
+	u, displaced := us.enter(e)
+	for _, other := range displaced {
+		other.Yield()
 	}
 	return u, u != nil
 }
 
-// enter returns nil if there is no room, and the Yield of a connection that has to make room.
-func (us *Users) enter(e Entrant) (u *User, yield func()) {
+// enter returns nil if there is no room, and the connections that have to make room.
+func (us *Users) enter(e Entrant) (u *User, displaced []Entrant) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
 	u = us.byUser[e.User]
@@ -165,10 +165,10 @@ func (us *Users) enter(e Entrant) (u *User, yield func()) {
 	u.limits.Store(us.limitsOf(e.User.Name, e.Granted))
 
 	excess := u.excessWith(e.Client)
-	if excess == 1 && e.Yield == nil { // one place would not help above a lowered limit
-		yield = u.displace()
+	if excess > 0 && e.Yield == nil {
+		displaced = u.displace(excess)
 	}
-	if excess > 0 && yield == nil {
+	if len(displaced) < excess {
 		return nil, nil
 	}
 
@@ -177,7 +177,7 @@ func (us *Users) enter(e Entrant) (u *User, yield func()) {
 		u.add(e)
 	}
 	us.byUser[e.User] = u
-	return u, yield
+	return u, displaced
 }
 
 // excessWith returns by how much a connection with the client id would exceed the limit, or 0. The
@@ -206,18 +206,31 @@ func (u *User) add(e Entrant) {
 	u.yielding[e.Number] = e
 }
 
-// displace stops counting a connection that yields, and returns its Yield, or nil if there is none. A
-// client id with two connections stays, since the other one would go on uncounted. The caller holds
+// displace stops counting n connections that yield, and returns them. If there are fewer, all stay. So
+// does a client id with two connections, since the other one would go on uncounted. The caller holds
 // Users.mu.
-func (u *User) displace() (yield func()) {
-	for number, e := range u.yielding {
+func (u *User) displace(n int) (chosen []Entrant) {
+	if len(u.yielding) < n {
+		return nil
+	}
+
+	for _, e := range u.yielding {
 		if u.clients[e.Client] == 1 {
-			delete(u.yielding, number)
-			u.displaced[e.Client] = true
-			return e.Yield
+			chosen = append(chosen, e)
+		}
+		if len(chosen) == n {
+			break
 		}
 	}
-	return nil
+	if len(chosen) < n {
+		return nil
+	}
+
+	for _, e := range chosen {
+		delete(u.yielding, e.Number)
+		u.displaced[e.Client] = true
+	}
+	return chosen
 }
 
 // Leave stops counting a connection that Enter has counted. The clock is that of User.Overdraw.
