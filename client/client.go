@@ -283,10 +283,9 @@ func (c *Client) getPublisher() (*mqttclient.Publisher, error) {
 // until it is ordered, and may be ordered twice. A message at QoS 0 or 2 is never ordered twice,
 // and may fail with ErrUncertain. A message with Once is sent again at any QoS, for 100 seconds.
 //
-// At QoS 2 or with Once, a message is not sent again once a later one is known to be ordered. If its
-// refusal was lost, it fails with its *ConflictError, or else with the *ReasonError 0x80. Another
-// message at QoS 1 then fails with ErrUncertain, but only if it has the later one's topic, or an
-// instruction such as a condition.
+// At QoS 1 and 2, a message is not sent again once a later one is known to be ordered. If its refusal
+// was lost, it fails with its *ConflictError, or else with the *ReasonError 0x80; at QoS 1 without
+// Once, with ErrUncertain.
 func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	at, err := p.sent.Wait(ctx)
 	if err != nil && errors.Is(err, ctx.Err()) {

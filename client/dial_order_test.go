@@ -149,28 +149,22 @@ func TestAnOvertakenMessageReportsItsConflict(t *testing.T) {
 	}
 }
 
-func TestAMessageWithoutAnIDIsRepeatedUnlessThatUndoesALaterOne(t *testing.T) {
+func TestAMessageWithoutAnIDDoesNotFollowALaterOneOnAnotherTopic(t *testing.T) {
 	t.Parallel()
 	n, got := singlenode.StartRisen(t), make(inbox, 9)
 	dialled.join(t, n, "other").mustSubscribe(t, "robot/#", got.handle)
 
 	c, cut := dialMuted(t, n)
-	sample := c.mustSend(t, client.Message{Topic: "robot/samples", Payload: []byte("sample"), QoS: 1})
-	open := c.mustSend(t, client.Message{Topic: "robot/door", Payload: []byte("open"), QoS: 1})
-	c.mustSend(t, client.Message{Topic: "robot/door", Payload: []byte("shut"), QoS: 1, Once: "shut"})
-	for _, payload := range []string{"sample", "open", "shut"} {
-		got.expect(t, payload)
-	}
+	drive := c.mustSend(t, client.Message{Topic: "robot/motor", Payload: []byte("drive"), QoS: 1})
+	c.mustSend(t, client.Message{Topic: "robot/brake", Payload: []byte("stop"), QoS: 1, Once: "stop"})
+	got.expect(t, "drive")
+	got.expect(t, "stop")
 	cut()
 
-	if _, err := sample.Wait(kit.Context(t)); err != nil {
-		t.Errorf("the sample: %v", err)
-	}
-	if _, err := open.Wait(kit.Context(t)); !errors.Is(err, client.ErrUncertain) {
-		t.Errorf("the older state: got %v, want ErrUncertain", err)
+	if _, err := drive.Wait(kit.Context(t)); !errors.Is(err, client.ErrUncertain) {
+		t.Errorf("the earlier message: got %v, want ErrUncertain", err)
 	}
 	c.mustPublish(t, "robot/end", "end")
-	got.expect(t, "sample")
 	got.expect(t, "end")
 }
 

@@ -22,8 +22,7 @@ const maxTries = 10
 // unacknowledged message if the message has an ID, is at QoS 1, or at QoS 2 in a persistent
 // session, or if the server reported that it did not accept the message. Other unacknowledged
 // messages fail with ErrUncertain, as does an atomic publish at QoS 1 without an ID. A message
-// of Send, or one that nobody waits for any more, is not resent after a later one has taken effect;
-// see Sent.isOvertaken.
+// of Send, or one that nobody waits for any more, is not resent after a later one has taken effect.
 type Publisher struct {
 	config     DialConfig
 	persistent bool
@@ -293,7 +292,6 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.newest.onTopic = nil
 	p.current = c
 	p.notify()
 	return nil

@@ -22,16 +22,6 @@ const probeLevel = 8
 type newest struct {
 	published uint64
 	uncertain uint64
-
-	// onTopic is like published, but has only the messages that finished while others waited to be resent.
-	onTopic map[string]uint64
-}
-
-func (n *newest) noteOnTopic(name string, number uint64) {
-	if n.onTopic == nil {
-		n.onTopic = map[string]uint64{}
-	}
-	n.onTopic[name] = max(n.onTopic[name], number)
 }
 
 // noteResult records that no earlier message may follow s, if s may have taken effect.
@@ -43,9 +33,6 @@ func (p *Publisher) noteResult(s *Sent) {
 	case s.packet.QoS == 0:
 	case s.err == nil:
 		p.newest.published = max(p.newest.published, s.number)
-		if len(p.lost) > 0 {
-			p.newest.noteOnTopic(s.packet.Topic, s.number)
-		}
 	case errors.Is(s.err, ErrUncertain):
 		p.newest.uncertain = max(p.newest.uncertain, s.number)
 	}
@@ -70,10 +57,6 @@ func (s *Sent) isOvertaken() bool {
 
 	// Without an ID, QoS 1 means at least once. Only a later message's success shows that it has arrived.
 	atLeastOnce := s.packet.QoS == 1 && !s.recognized
-	if atLeastOnce && !s.resending.instructed {
-		// Its sender expects repetitions, but this one must not undo a later message.
-		return s.number < p.newest.onTopic[s.packet.Topic]
-	}
 	return s.number < p.newest.published || s.number < p.newest.uncertain && !atLeastOnce
 }
 
