@@ -3,7 +3,6 @@ package clients
 import (
 	"cmp"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
@@ -55,10 +54,10 @@ func (r *run) expect(st step, want string) (got values) {
 		got = r.call(st)
 		endedEarly := strings.Contains(st.args, "timeout=") && matches(got, words("timeout"))
 		isPending := st.call == "holds" && matches(got, words("false"))
-		return r.isAmong(got, want) || !endedEarly && !isPending
+		return r.isResult(got, want) || !endedEarly && !isPending
 	})
 
-	if !r.isAmong(got, want) {
+	if !r.isResult(got, want) {
 		r.t.Fatalf("%s:%d: %s in %s\n got %v\nwant %s", scenarioFile, st.line, st.call, r.driverOf(st).language,
 			got, cmp.Or(want, "ok"))
 	}
@@ -73,19 +72,17 @@ func (r *run) expectDifference(st step, allowed *difference) {
 	}
 
 	got := r.expect(st, allowed.result)
-	if r.isAmong(got, st.result(r.driverOf(st).language)) {
+	if r.isResult(got, st.result(r.driverOf(st).language)) {
 		r.t.Fatalf("%s:%d: the listed difference no longer occurs", scenarioFile, st.line)
 	}
 }
 
-// isAmong reports whether a result is one of those that a line allows. Success has no words.
-func (r *run) isAmong(got values, results string) bool {
-	return slices.ContainsFunc(strings.Split(results, " | "), func(want string) bool {
-		if want == "ok" {
-			want = ""
-		}
-		return matches(got, r.parse(want))
-	})
+// isResult reports whether a result is the one that a line names. Success has no words.
+func (r *run) isResult(got values, want string) bool {
+	if want == "ok" {
+		want = ""
+	}
+	return matches(got, r.parse(want))
 }
 
 func (r *run) parse(text string) values { return parseValues(text, strings.NewReplacer(r.names...)) }

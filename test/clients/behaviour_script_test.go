@@ -63,7 +63,7 @@ var (
 	stepLine   = regexp.MustCompile(`^(?:(\w+) = )?(?:(\w+)\.)?([a-z]+)(.*?)(?: +-> (.+))?$`)
 	resultLine = regexp.MustCompile(`^ +([a-z ]+?) +-> (.+)$`)
 
-	differenceLine = regexp.MustCompile(`^ +([a-z ]+?)(?: of ([\d.]+))?(?: on ([\d.]+))?( stops)? -> (.+?) +# (.+)$`)
+	differenceLine = regexp.MustCompile(`^ +([a-z ]+?)(?: of ([\d.]+|today))?(?: on ([\d.]+))?( stops)? -> (.+?) +# (.+)$`)
 )
 
 func readScenarios(t *testing.T, path string) (all []*scenario) {
@@ -127,7 +127,7 @@ func (s *scenario) addDifference(d difference) bool {
 	last := &s.steps[len(s.steps)-1]
 	last.differences = append(last.differences, d)
 
-	named := strings.Fields(d.packages + " " + d.node)
+	named := strings.Fields(strings.TrimPrefix(d.packages, today) + " " + d.node)
 	return d.languages != nil && len(named) > 0 && allAmong(named, releases)
 }
 

@@ -71,8 +71,8 @@ func TestShortRunFindsJobsThatRunAlone(t *testing.T) {
 			continue
 		}
 
-		// The other differences of these two releases are excused.
-		if c.play(lines) != nil {
+		// Beside the blamed job, 0.5.0 delivers others.
+		if m := c.play(lines); m != nil && strings.Contains(m.other, "foxmq-attempt=") {
 			return
 		}
 	}

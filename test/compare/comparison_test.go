@@ -59,14 +59,15 @@ func (c comparison) play(s script) *mismatch {
 		both.Wait()
 		played = append(played, line)
 
-		if c.hasParted(other) {
+		hasFailed := cmp.Or(other.failure, today.failure) != nil
+		if c.hasParted(other) && !hasFailed {
 			return nil
 		}
 		if m := c.judge(now, other, today); m != nil {
 			m.played = played
 			return m
 		}
-		if cmp.Or(other.failure, today.failure) != nil {
+		if hasFailed {
 			return &mismatch{played, "the test", c.name(), fmt.Sprint(other.failure), fmt.Sprint(today.failure)}
 		}
 	}
