@@ -61,6 +61,7 @@ type slowJob struct {
 	isolated      bool
 	blamed        bool
 	pardons       int
+	spare         int
 	aloneUntil    int64 // on the running clock; matters only while it is isolated
 	serial        uint64
 }
@@ -223,8 +224,14 @@ func (o *slowWork) giveBack(j *slowJob, why command.Failure) {
 		return // it is a dead letter
 	}
 
-	j.failures++
-	if j.failures >= q.Attempts {
+	repeats := j.failures+1 >= q.Attempts && j.spare > 0 && why != command.JobDisconnected
+	if repeats {
+		j.spare--
+	} else {
+		j.failures++
+	}
+
+	if j.failures >= q.Attempts && !repeats {
 		o.finish(j)
 		o.add(&slowJob{lane: j.lane + ".dead", payload: j.payload, ends: j.ends, why: why})
 	} else if o.remembers && q.Backoff != command.Off {
@@ -354,6 +361,9 @@ func (o *slowWork) disconnect(c *slowClient, blamed uint64, interrupted bool) {
 				continue
 			}
 
+			if j.blamed && slices.ContainsFunc(o.held(c), beside) {
+				j.spare++
+			}
 			if o.isolates && j.lane == queueOf(j.lane) && slices.ContainsFunc(o.members, asks) {
 				j.isolated, j.blamed = true, o.shortens
 			}

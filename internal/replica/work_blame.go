@@ -12,6 +12,9 @@ import (
 // begins to wait for an empty worker, and again when it is assigned.
 //
 // If the worker crashes while the job has company, the job is pardoned, and is isolated for longer.
+//
+// Until then, another job's crashes can use up its attempts. They should cost it only one. So the others
+// become spare attempts, which the job gets if it fails its last attempt in some other way than a crash.
 
 // isolationSeconds has the length of an isolation, by the number of pardons. After the longest, any
 // crash counts: jobs that crash only together would otherwise hold up their worker for ever.
@@ -22,6 +25,7 @@ type blame struct {
 	heapIndex // in work.isolations
 	job       *job
 	until     int64 // when the isolation ends, on the running clock; 0 unless the job is isolated
+	spare     uint32
 	pardons   uint8
 }
 
@@ -46,6 +50,23 @@ func (j *job) pardon() {
 	if j.deservesIsolation() {
 		j.blame.pardons++
 	}
+}
+
+// noteFurtherCrash is called before a crash counts against a job, which may be blamed already.
+func (j *job) noteFurtherCrash() {
+	if hasCompany := j.holder.work.load[j.lane].jobs > 1; j.blame != nil && hasCompany {
+		j.blame.spare++
+	}
+}
+
+// takeSpareAttempt reports whether a job repeats its last attempt after a failure.
+func (j *job) takeSpareAttempt(why command.Failure) bool {
+	if why == command.JobDisconnected || j.blame == nil || j.blame.spare == 0 || !j.isOnLastAttempt() {
+		return false
+	}
+
+	j.blame.spare--
+	return true
 }
 
 // beginIsolation isolates a job that has just been queued or assigned, if it deserves that.

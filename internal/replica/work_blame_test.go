@@ -75,6 +75,29 @@ func TestAJobThatCrashesAfterItsCompanyHasFinishedIsADeadLetter(t *testing.T) {
 	}
 }
 
+func TestCrashesInCompanyCostAJobOneAttempt(t *testing.T) {
+	for _, at := range []int{level.IsolatedJobs, level.ShortIsolation} {
+		w := newCrashWorkshop(t, at, 1, 2)
+		w.do(&command.SetQueue{Name: "q", Settings: command.QueueSettings{Attempts: 5}})
+
+		conn := uint64(2)
+		for w.queue().Live.Assigned > 1 {
+			w.do(crash(conn))
+			conn++
+			w.start(detailed(conn))
+		}
+
+		rejections := uint64(0)
+		for ; w.queue().Dead.Waiting == 0 && rejections < 10; rejections++ {
+			numbers := []uint64{rejections}
+			w.do(&command.Ack{Connection: conn, Done: numbers, Refused: numbers})
+		}
+		if rejections != 4 {
+			t.Errorf("at level %d, the job is a dead letter after %d rejections, want 4", at, rejections)
+		}
+	}
+}
+
 func TestAKeptJobUsesUpNoPardon(t *testing.T) {
 	w := newCrashWorkshop(t, level.ShortIsolation, 2, 2)
 	w.do(&command.SetQueue{Name: "q", Settings: command.QueueSettings{Attempts: 2}})

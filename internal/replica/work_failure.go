@@ -46,6 +46,10 @@ func (m *Machine) countFailure(j *job, why command.Failure) (counted, dead bool)
 	}
 
 	m.step.Counts.WorkFailures++
+	if j.takeSpareAttempt(why) {
+		return true, false
+	}
+
 	j.failures++
 	dead = j.failures >= q.Attempts
 	if dead {
@@ -103,6 +107,7 @@ func (m *Machine) failOldestJobs(s *session, unsent uint64, isBack bool) {
 			continue
 		}
 
+		j.noteFurtherCrash()
 		m.work.isolate(j)
 		if isBack && m.work.mayKeep(j) {
 			m.countFailure(j, command.JobDisconnected)

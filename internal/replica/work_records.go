@@ -192,7 +192,7 @@ func (b *blame) append(dst []byte) []byte {
 	if b == nil {
 		return dst
 	}
-	return codec.AppendNumbers(dst, uint64(b.pardons), uint64(b.until))
+	return codec.AppendNumbers(dst, uint64(b.pardons), uint64(b.spare), uint64(b.until))
 }
 
 func (l *loader) blame(j *job) *blame {
@@ -200,6 +200,7 @@ func (l *loader) blame(j *job) *blame {
 
 	b := &blame{job: j}
 	b.pardons = uint8(l.Count(uint64(len(isolationSeconds))))
+	b.spare = l.Uint32()
 	b.until = l.Time()
 
 	l.Check(j.lane == &j.lane.queue.live, "a dead letter is blamed")
