@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/account"
+	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/limit"
 )
 
@@ -13,6 +14,9 @@ import (
 // The session's messages, and all that the user has in the reserve, must together fit into the quota.
 // So a session gets at most half of the overdraft that is left, none exceeds the quota by itself,
 // and the user holds at most twice its quota.
+//
+// A session that yields its messages may have inherited the backlog that fills the quota. So only its
+// messages in the reserve count.
 
 // mayOverdraw reports whether the reserve takes one more delivery in spite of the user's quota.
 func (all *waitingMessages) mayOverdraw(s *session, b *body, own int) bool {
@@ -26,10 +30,15 @@ func (all *waitingMessages) mayOverdraw(s *session, b *body, own int) bool {
 		return false
 	}
 
+	held := limit.Tally{Count: q.live - q.direct.Count, Bytes: q.bytes}
+	if s.yields&command.YieldsMessages != 0 {
+		held = q.reserved
+	}
+
 	size := b.message.Size() + own
-	deliveries := int64(q.live - q.direct.Count + 1)
+	deliveries := int64(held.Count + 1)
 	count := int64(a.Reserved.Count) + deliveries
-	bytes := a.Reserved.Bytes + q.bytes + int64(size) + deliveries*limit.DeliveryOverhead
+	bytes := a.Reserved.Bytes + held.Bytes + int64(size) + deliveries*limit.DeliveryOverhead
 	if count > a.Quota(limit.PoolWaiting) || bytes > a.Quota(limit.PoolWaitingBytes) {
 		return false
 	}

@@ -94,6 +94,9 @@ func (m *Machine) SearchBacklog(
 
 	g, to := m.groups.byName[filter], s.subscriptions[filter]
 	if g.spread == topic.InTurns { // it has no keys to search for
+		if !to.takesBacklog() {
+			return nil, SearchDone
+		}
 		if !m.takesMore(s.queue.ordinary(), 0) {
 			return nil, SearchNeedsRoom
 		}

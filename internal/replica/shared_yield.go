@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
@@ -20,6 +22,17 @@ import (
 // disconnected and has messages.
 func (h *storedSubscription) yieldsBacklog() bool {
 	return h.session.yields&command.YieldsMessages != 0
+}
+
+// takesBacklog reports whether a connected member may get yielded messages. At QoS 0, a client that
+// only takes a look would get all of them, and return none.
+func (h *storedSubscription) takesBacklog() bool { return h.qos > 0 }
+
+func (m *Machine) hasTaker(g *group) bool {
+	return slices.ContainsFunc(g.online, func(h *storedSubscription) bool {
+		m.step.Meter.Count(1, limit.StepPrice)
+		return h.takesBacklog()
+	})
 }
 
 // noteHolder is called for a member that may have become a holder.
@@ -73,8 +86,8 @@ func (all *groups) listHolders(g *group) (holders []*storedSubscription) {
 	return holders
 }
 
-// behindHolder is behindBacklog for a group that takes turns. If the holder has no room, the message
-// takes its turn as usual.
+// behindHolder is behindBacklog for a group that takes turns. If the holder has no room, or no connected
+// member would take the backlog, the message takes its turn as usual.
 func (m *Machine) behindHolder(g *group, b *body, res *effect.Result) *storedSubscription {
 	// What a session passes on is no new message. If it has to wait, it joins the rest of the backlog.
 	isPassedOn := m.groups.moving.from != nil
@@ -88,6 +101,9 @@ func (m *Machine) behindHolder(g *group, b *body, res *effect.Result) *storedSub
 	}
 
 	if len(g.online) > 0 {
+		if !m.hasTaker(g) {
+			return nil
+		}
 		m.makeRoom(g, h.session, b, ownBytes(g.name, limit.OneIf(h.id != 0)), res)
 	}
 	if m.ability(g, h, b) != waiting {
@@ -153,7 +169,7 @@ func (m *Machine) moveInTurn(
 	for i := range g.online {
 		m.step.Meter.Count(1, limit.StepPrice)
 		to := g.online[(start+i)%len(g.online)]
-		if wants(to, p.body) && m.moveDelivery(g, from, p, to, res) {
+		if to.takesBacklog() && wants(to, p.body) && m.moveDelivery(g, from, p, to, res) {
 			index, _ := searchJoined(g.members, to.joined)
 			m.groups.setNext(g, index+1)
 			return true

@@ -104,6 +104,30 @@ func TestASuccessorGetsTheBacklogBeforeNewerMessages(t *testing.T) {
 	}
 }
 
+func TestABacklogThatFillsTheQuotaCostsItsSuccessorsNoNewMessage(t *testing.T) {
+	for pool, quota := range map[limit.Pool]int64{limit.PoolWaiting: 20, limit.PoolWaitingBytes: 20_000} {
+		g := newYieldingGroup(t, 1000)
+		g.do(quotaOf("ann", pool, quota))
+		g.join("dead", command.YieldsMessages).leave()
+		for len(g.drops) == 0 {
+			g.publish(1)
+		}
+		g.published--
+		g.drops = nil
+
+		// This one dies too, while its user is above the quota.
+		second := g.join("second", command.YieldsMessages)
+		g.take(second)
+		g.publish(5)
+		second.leave()
+
+		third := g.join("third", command.YieldsMessages)
+		g.take(third)
+		g.publish(2)
+		g.expectAll(third)
+	}
+}
+
 func TestAMemberThatDoesNotYieldKeepsItsMessages(t *testing.T) {
 	g := newYieldingGroup(t, 10)
 	absent := g.join("absent", command.YieldsConnection).leave()
@@ -115,6 +139,25 @@ func TestAMemberThatDoesNotYieldKeepsItsMessages(t *testing.T) {
 	if own, others := g.waitingFor(absent), g.waitingFor(other); own != 2 || others != 1 {
 		t.Errorf("%d messages wait for the absent member, and %d for the other", own, others)
 	}
+}
+
+func TestAMemberAtQoS0GetsNewMessagesAndLeavesTheBacklog(t *testing.T) {
+	g := newYieldingGroup(t, 10)
+	g.join("dead", command.YieldsMessages).leave()
+	g.publish(5)
+
+	onlooker := g.guest("ann")
+	g.do(&command.Subscribe{Connection: onlooker.number, Subscriptions: []command.Subscription{{Filter: inTurns}}})
+	if g.take(onlooker) {
+		t.Error("its node goes on asking for the backlog")
+	}
+	if sent := g.publisher.delivers("t", 1); len(sent) != 1 {
+		t.Errorf("it gets %d new messages, want 1", len(sent))
+	}
+
+	successor := g.join("successor", command.YieldsMessages)
+	g.publish(10) // these have to make room
+	g.expectAll(successor)
 }
 
 func TestConnectedMembersShareABacklog(t *testing.T) {
