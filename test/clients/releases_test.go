@@ -131,8 +131,18 @@ func replacePackages(t *testing.T, clients string) {
 		kit.Must(t, os.CopyFS(clients+source, os.DirFS(root+"/clients"+source)))
 	}
 
+	for _, edit := range editsOfTests {
+		edited := strings.ReplaceAll(read(t, clients+edit.file), edit.old, edit.new)
+		shell{t: t, dir: clients}.write(edit.file, edited)
+	}
+}
+
+// editsOfTests are all that the releases' tests need for today's packages.
+var editsOfTests = []struct{ file, old, new string }{
 	// Two tests of 0.5.0 use a private attribute, which has moved.
-	const writes = "/python/tests/test_write.py"
-	moved := strings.ReplaceAll(read(t, clients+writes), "client._outbox", "client._async._outbox")
-	shell{t: t, dir: clients}.write(writes, moved)
+	{"/python/tests/test_write.py", "client._outbox", "client._async._outbox"},
+
+	// These of 0.6.0 assert a fault: a watch skipped changes beyond 1 MiB before its first read.
+	{"/python/tests/test_read.py", "def test_a_watch_that_nobody_reads_keeps_little", "def skipped"},
+	{"/javascript/test/reading.js", "it('forgets the topics that came and went, if nobody", "it.skip('"},
 }
