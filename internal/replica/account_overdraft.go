@@ -15,8 +15,8 @@ import (
 // So a session gets at most half of the overdraft that is left, none exceeds the quota by itself,
 // and the user holds at most twice its quota.
 //
-// A session that yields its messages may have inherited the backlog that fills the quota. So only its
-// messages in the reserve count.
+// The exception is a member of a group that yields its messages. It may have inherited the backlog that
+// fills the quota, so only its messages in the reserve count.
 
 // mayOverdraw reports whether the reserve takes one more delivery in spite of the user's quota.
 func (all *waitingMessages) mayOverdraw(s *session, b *body, own int) bool {
@@ -31,7 +31,7 @@ func (all *waitingMessages) mayOverdraw(s *session, b *body, own int) bool {
 	}
 
 	held := limit.Tally{Count: q.live - q.direct.Count, Bytes: q.bytes}
-	if s.yields&command.YieldsMessages != 0 {
+	if s.yields&command.YieldsMessages != 0 && s.memberships > 0 {
 		held = q.reserved
 	}
 

@@ -54,7 +54,11 @@ func (m *Machine) endConnections(nodes []*node, res *effect.Result) {
 		offline := func(h *storedSubscription) bool { return !h.session.connected }
 		g.online = container.Shrunk(slices.DeleteFunc(g.online, offline))
 	}
+	m.settleMany(ended, res)
+}
 
+// settleMany settles sessions whose connections have just ended, or leaves that to later transactions.
+func (m *Machine) settleMany(ended []*session, res *effect.Result) {
 	limit := m.Price() + timerBudget
 	spent := func() bool { return m.budgets.enforced() && m.Price() >= limit || m.tooLongAlone() }
 	for _, s := range ended {

@@ -39,28 +39,30 @@ func (all *sessions) indexYielding(s *session, sign int) {
 }
 
 // displace ends as many of the account's latest yielding connections as the CONNECT needs to fit its
-// quota. If they are too few, all stay. The argument old is the session that the CONNECT replaces, or nil.
+// quota. The argument old is the session that the CONNECT replaces, or nil.
 func (m *Machine) displace(a *account.Account, c *command.Connect, old *session, res *effect.Result) {
-	yielding := int64(len(m.sessions.yielding[a]))
-	if yielding == 0 || c.Yields&command.YieldsConnection != 0 {
+	list := m.sessions.yielding[a]
+	if len(list) == 0 || c.Yields&command.YieldsConnection != 0 {
 		return
 	}
 
 	replacesOwn := old.heldBy(a) && old.connected
-	if replacesOwn || !a.HasQuota() {
+	excess := a.Held(limit.PoolConnections) + 1 - a.Quota(limit.PoolConnections)
+	if replacesOwn || excess <= 0 {
 		return
 	}
 
-	quota := a.Quota(limit.PoolConnections)
-	if staying := a.Held(limit.PoolConnections) - yielding; staying >= quota {
+	// None yields to a CONNECT that a quota would refuse anyway.
+	addsSession := c.Expiry > 0 && (!old.heldBy(a) || !old.persistent)
+	lacksSession := addsSession && a.Held(limit.PoolSessions) >= a.Quota(limit.PoolSessions)
+	if lacksSession || excess > int64(len(list)) {
 		return
 	}
 
-	for a.Held(limit.PoolConnections) >= quota {
-		list := m.sessions.yielding[a]
-		s := list[len(list)-1]
+	ended := slices.Clone(list[len(list)-int(excess):])
+	for _, s := range slices.Backward(ended) {
 		m.endConnection(s, effect.Dismissed, res)
 		res.Effects[len(res.Effects)-1].Displaced = true
-		m.afterDisconnect(s, true, res)
 	}
+	m.settleMany(ended, res)
 }

@@ -55,6 +55,17 @@ func TestNoConnectionYieldsInVainAboveALoweredQuota(t *testing.T) {
 	}
 }
 
+func TestNoConnectionYieldsToOneWithoutRoomForItsSession(t *testing.T) {
+	w := newTown(t, level.Yields, func(*limit.Limits) {})
+	member := w.enter("ann", command.Connect{Expiry: 60, Yields: command.YieldsConnection})
+	w.do(quotaOf("ann", limit.PoolConnections, 1))
+	w.do(quotaOf("ann", limit.PoolSessions, 1))
+
+	if admitted := w.resident("ann").admitted; admitted || !w.Connected(member.id) {
+		t.Errorf("the newcomer is admitted: %v; the member is connected: %v", admitted, w.Connected(member.id))
+	}
+}
+
 func TestSeveralConnectionsYieldAboveALoweredQuota(t *testing.T) {
 	w := newTown(t, level.Yields, func(*limit.Limits) {})
 	members := []string{"first", "second", "third"}

@@ -84,7 +84,9 @@ func (all *groups) subscribed(h *storedSubscription, qosBefore byte) {
 	case h.suspended: // its node has checked the permission
 		all.rejoin(h)
 	case qosBefore == 0: // it was not ranked for the backlog
-		all.noteNewcomer(all.byName[h.filter], h)
+		g := all.byName[h.filter]
+		all.noteNewcomer(g, h)
+		all.stir(g)
 	}
 }
 

@@ -160,6 +160,23 @@ func TestAMemberAtQoS0GetsNewMessagesAndLeavesTheBacklog(t *testing.T) {
 	g.expectAll(successor)
 }
 
+func TestAMemberThatRaisesItsQoSIsToldOfTheBacklog(t *testing.T) {
+	g := newYieldingGroup(t, 10)
+	g.join("dead", command.YieldsMessages).leave()
+	g.publish(1)
+
+	member := g.guest("ann")
+	g.do(&command.Subscribe{Connection: member.number, Subscriptions: []command.Subscription{{Filter: inTurns}}})
+	g.NewBacklogs(func(string, command.Conn, string) {})
+
+	isTold := false
+	member.subscribe(inTurns)
+	g.NewBacklogs(func(client string, _ command.Conn, _ string) { isTold = isTold || client == member.id })
+	if !isTold {
+		t.Error("its node does not look for the backlog")
+	}
+}
+
 func TestConnectedMembersShareABacklog(t *testing.T) {
 	g := newYieldingGroup(t, 100)
 	g.join("dead", command.YieldsMessages).leave()
