@@ -63,7 +63,8 @@ var (
 	stepLine   = regexp.MustCompile(`^(?:(\w+) = )?(?:(\w+)\.)?([a-z]+)(.*?)(?: +-> (.+))?$`)
 	resultLine = regexp.MustCompile(`^ +([a-z ]+?) +-> (.+)$`)
 
-	differenceLine = regexp.MustCompile(`^ +([a-z ]+?)(?: of ([\d.]+|today))?(?: on ([\d.]+))?( stops)? -> (.+?) +# (.+)$`)
+	differenceLine = regexp.MustCompile(`^ +([a-z ]+?)(?: of ([\d.]+|today))?(?: on ([\d.]+))?( stops)?` +
+		` -> (.+?) +# (.+)$`)
 )
 
 func readScenarios(t *testing.T, path string) (all []*scenario) {

@@ -20,7 +20,8 @@ var (
 	// A position is spelt in three ways: as properties, in JSON, and as a version in text.
 	positionProperties = regexp.MustCompile(`(?:foxmq-number=(\d+) )?foxmq-index=(\d+)`)
 	positionFields     = regexp.MustCompile(`"index":(\d+)(?:,"number":(\d+))?`)
-	versionText        = regexp.MustCompile(`("version":"|(?:condition|foxmq-if) \\?"|foxmq-failed=|"failed":")(\d[\d.]*)`)
+
+	versionText = regexp.MustCompile(`("version":"|(?:condition|foxmq-if) \\?"|foxmq-failed=|"failed":")(\d[\d.]*)`)
 
 	tokenText = regexp.MustCompile(`\b\d{16}\b`)      // a time in microseconds
 	levelText = regexp.MustCompile(`foxmq-level=\d+`) // it rises with every release
@@ -32,7 +33,9 @@ func (a *aliases) replace(text string) string {
 	text = strings.ReplaceAll(text, string(a.space), "~")
 	text = levelText.ReplaceAllString(text, "foxmq-level=LEVEL")
 	text = timeText.ReplaceAllString(text, "TIME")
-	text = tokenText.ReplaceAllStringFunc(text, func(token string) string { return "TOKEN" + placeIn(&a.tokens, token) })
+	text = tokenText.ReplaceAllStringFunc(text, func(token string) string {
+		return "TOKEN" + placeIn(&a.tokens, token)
+	})
 
 	text = replaceGroups(positionProperties, text, func(number, index string) string {
 		return "foxmq-index=" + a.ofPosition(index, number)
@@ -80,7 +83,7 @@ func placeIn(list *[]string, value string) string {
 func (a *aliases) resolve(s step) step {
 	newest := func(list []string) string {
 		if len(list) == 0 {
-			return fmt.Sprint(1 << 40) // well-formed, and never in use
+			return fmt.Sprint(int64(1) << 40) // well-formed, and never in use
 		}
 		return list[len(list)-1]
 	}

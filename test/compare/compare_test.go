@@ -176,10 +176,11 @@ func (c comparison) scriptOf(t *testing.T, seed uint64) script {
 }
 
 func (c comparison) repeatCommand(seed uint64) string {
-	command := fmt.Sprintf("go test ./test/compare -run MatchMosquitto -count 1 -seed %d -seeds 1", seed)
+	test := "MatchMosquitto"
 	if c.release != "" {
-		command = fmt.Sprintf("go test ./test/compare -run MatchReleases -with %s -count 1 -seed %d -seeds 1", c.release, seed)
+		test = "MatchReleases -with " + c.release
 	}
+	command := fmt.Sprintf("go test ./test/compare -run %s -count 1 -seed %d -seeds 1", test, seed)
 
 	flag.Visit(func(f *flag.Flag) {
 		if f.Name == "foxmq" || f.Name == "mosquitto" || f.Name == "script" {

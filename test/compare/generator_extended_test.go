@@ -247,7 +247,8 @@ func (g *generator) ownedValue(a *actor, name string) string {
 
 func (g *generator) envelope() string {
 	message := func(n int) string {
-		return fmt.Sprintf(`{"topic":%q,"retain":%v,"payload":"m%d-%d"}`, g.valueTopic(), g.chance(60), len(g.script), n)
+		const format = `{"topic":%q,"retain":%v,"payload":"m%d-%d"}`
+		return fmt.Sprintf(format, g.valueTopic(), g.chance(60), len(g.script), n)
 	}
 
 	fields := when(g.chance(50), fmt.Sprintf(`"if":[%q],`, g.condition())) +

@@ -2,7 +2,6 @@
 //
 // A password that is refused twice in a row is stale, and a new one ends the pause. A function that makes a new one each
 // time has no stale password, so its refusals keep their pauses.
-const { isDeepStrictEqual } = require('node:util')
 const { BAD_PASSWORD, NOT_AUTHORIZED } = require('./errors')
 const { Deferred, after } = require('./waiting')
 
@@ -20,6 +19,14 @@ const { Deferred, after } = require('./waiting')
 // The pause after a refusal doubles, so a server sees at most 6 refusals in the first minute, and then 2 a minute.
 const FIRST_PAUSE = 1000
 const MAX_PAUSE = 30000
+
+/**
+ * @param {Buffer | undefined} a
+ * @param {Buffer | undefined} b
+ */
+function isSamePassword (a, b) {
+  return a && b ? a.equals(b) : a === b
+}
 
 /** One link tries a server, while the others wait for its answer. All pause after a refusal. */
 class Logins {
@@ -57,7 +64,7 @@ class Logins {
 
     pause.askAt = performance.now() + FIRST_PAUSE
     const password = await ask().catch(() => pause.password) // the next attempt reports a function that fails
-    const isRenewed = !isDeepStrictEqual(password, pause.password)
+    const isRenewed = !isSamePassword(password, pause.password)
     if (isRenewed && this.pauses.get(label) === pause) this.pauses.set(label, { ...pause, end: performance.now() })
   }
 
@@ -99,7 +106,7 @@ class Logins {
     if (last && performance.now() < last.end) return // the server was slow, so several links have tried it together
 
     const length = last ? Math.min(2 * last.length, MAX_PAUSE) : FIRST_PAUSE
-    const isStale = last && isDeepStrictEqual(last.password, password)
+    const isStale = last && isSamePassword(last.password, password)
     const askAt = isStale ? performance.now() + FIRST_PAUSE : Infinity
     this.pauses.set(label, { length, end: performance.now() + length, password, askAt })
   }
