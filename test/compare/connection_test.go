@@ -32,6 +32,7 @@ type connection struct {
 	closed   bool
 	leaving  bool // it is about to end, so what still arrives is a matter of chance
 	busy     bool // it has sent something since its last barrier
+	details  bool // it has asked for foxmq-job, perhaps after it got its jobs
 
 	marker  string // the last one that has arrived
 	probeID uint16 // the packet identifier of the last probe; see awaitAcknowledged
@@ -137,7 +138,7 @@ func (c *connection) end(err error) {
 	}
 	c.closed = true
 	c.Close()
-	c.player.queue.noteCrash(c.held)
+	c.player.queue.noteCrash(c)
 }
 
 func (c *connection) handle(packet mqtt.Packet) {

@@ -241,6 +241,7 @@ func (p *player) join(c *connection, s step) {
 
 func (p *player) subscribe(c *connection, s step) {
 	p.hasKeyedGroup = p.hasKeyedGroup || slices.ContainsFunc(s.all("filter"), isKeyed)
+	c.details = c.details || s.has("foxmq-job")
 
 	request := p.space.subscribe(s)
 	request.PacketID = c.expect(mqtt.TypeSuback)

@@ -33,15 +33,15 @@ func (p *player) queuePath() string { return "/v1/queues/" + string(p.space) }
 func (m message) isJob() bool { return strings.HasPrefix(m.topic, "work/") }
 
 // noteCrash notes the end of a connection that has not acknowledged some messages.
-func (q *queue) noteCrash(held []heldAck) {
-	i := slices.IndexFunc(held, func(ack heldAck) bool { return ack.of.isJob() })
+func (q *queue) noteCrash(c *connection) {
+	i := slices.IndexFunc(c.held, func(ack heldAck) bool { return ack.of.isJob() })
 	if i < 0 {
 		return
 	}
 
-	oldest := held[i].of
+	oldest := c.held[i].of
 	q.failures[oldest.payload]++
-	if strings.Contains(oldest.properties, "foxmq-attempt") {
+	if c.details || strings.Contains(oldest.properties, "foxmq-attempt") {
 		q.blamed[oldest.payload] = true
 	}
 }
