@@ -87,7 +87,10 @@ func TestUnreadAnswersDoNotStopMessages(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		unread := nodes[1].Peers()[0].BytesServed - peerRequests*grown
-		if unread < peerRequests*maxStreamWindow*3/4 || unread > peerRequests*maxStreamWindow {
+
+		// quic-go renews a window once a quarter is read. The write that is blocked has not been counted.
+		const least = maxStreamWindow*3/4 - serveChunk
+		if unread < peerRequests*least || unread > peerRequests*maxStreamWindow {
 			t.Errorf("%d bytes are unread", unread)
 		}
 		large := &event.Message{Events: []*event.Event{newEvent(t, nodes[0].cfg.Book, 8<<20)}}
