@@ -225,7 +225,7 @@ func (c *Client) Subscribe(
 		config.Options.Secondary = true
 	}
 	if o.durable == "" && strings.HasPrefix(filter, topic.SharePrefix) { // no later process resumes its session
-		config.Options.Yield = mqtt.YieldMessages
+		config.Options.Yields = true
 	}
 
 	s.feed = mqttclient.NewSubscriber(config, feed)

@@ -83,8 +83,6 @@ type admission struct {
 	connectRead   atomic.Bool  // the client's version and Maximum Packet Size are known
 	interruptedBy *cause.Cause // see recordInterruption; constant once the connection is closing
 
-	wantedYields command.Yields // what CONNECT asks for; see handshake.yields
-
 	userOmitted bool // the level was too low for the command to name the client's user
 
 	keyAdopted bool // see adoptConnectKey; guarded by connTable.mu
@@ -165,7 +163,6 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	c.ownPositions = wantsOwnPositions(p)
 	c.wantsSenders.Store(asksForSenders(p))
 	h.secondary = p.UserProperties.Get(mqtt.SecondaryProperty) == "1"
-	h.wantedYields = yieldsOf(p)
 	h.connectRead.Store(true)
 	return p, nil
 }

@@ -33,7 +33,7 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	cmd.ClientID = c.id
 	cmd.Clean = h.clean
 	cmd.Expiry = c.expiry
-	cmd.Yields = h.yields()
+	cmd.Yields = p.UserProperties.Get(mqtt.YieldProperty) == "1" && c.broker.supports(level.Yields)
 	h.userOmitted = c.shownUser() != "" && !c.broker.config.NamesUsers()
 	if !h.userOmitted {
 		cmd.User = c.submittedUser()

@@ -283,8 +283,6 @@ func (d *dispatcher) closeEnded(e *effect.Effect, why *cause.Cause) {
 	switch {
 	case e.Forbidden:
 		c.closeForbidden()
-	case e.Displaced:
-		c.closeDisplaced()
 	case e.Kind == effect.Superseded:
 		c.closeTakenOver()
 	default:

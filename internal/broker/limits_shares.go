@@ -187,14 +187,8 @@ func (h *handshake) openQuota() error {
 		shown = ""
 	}
 	c.ReleasePacket(0) // CONNECT was charged to the account for connections without a user
-
-	entrant := quota.Entrant{User: user, Shown: shown, Client: c.id, Number: c.number, Granted: h.granted}
-	if h.yields()&command.YieldsConnection != 0 {
-		entrant.Yield = c.closeDisplaced
-	}
-
 	var ok bool
-	c.userQuota, ok = b.userQuotas.Enter(entrant)
+	c.userQuota, ok = b.userQuotas.Enter(user, shown, c.id, h.granted)
 	if !ok {
 		b.counters.CrowdedUsers.Add(1)
 		return cause.UserFull.Err("")
@@ -214,7 +208,7 @@ func (h *handshake) openQuota() error {
 	}
 	b.counters.CrowdedUsers.Add(1)
 	c.recordShareRefusal(quota.PoolConnections)
-	b.userQuotas.Leave(c.userQuota, c.id, c.number, b.elapsed)
+	b.userQuotas.Leave(c.userQuota, c.id, b.elapsed)
 	c.userQuota = nil
 	return cause.UserFull.Err("the user has used up its share of this node's connections")
 }
@@ -229,6 +223,6 @@ func (c *client) leaveQuota() {
 	if c.userQuota != nil {
 		c.broker.conns.markEvictable(c, 0)
 		c.account().Charge(quota.PoolConnections, -1)
-		c.broker.userQuotas.Leave(c.userQuota, c.id, c.number, c.broker.elapsed)
+		c.broker.userQuotas.Leave(c.userQuota, c.id, c.broker.elapsed)
 	}
 }

@@ -58,8 +58,8 @@ type Options struct {
 	// Secondary says that the program is known by another client id. A subscription then fails if it
 	// may lack topics that are permitted to that id, or when it loses its permission.
 	Secondary bool
-	// Yield is the value of mqtt.YieldProperty, or "".
-	Yield string
+	// Yields sets mqtt.YieldProperty.
+	Yields bool
 	// MinLevel makes a DialConfig refuse a server whose CONNACK names a lower machine level, or none.
 	MinLevel int
 	// OnUnmatched, if set, is called when the server answers a publish with "no matching
@@ -355,8 +355,8 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	if o.Secondary {
 		p.UserProperties = p.UserProperties.Add(mqtt.SecondaryProperty, "1")
 	}
-	if o.Yield != "" {
-		p.UserProperties = p.UserProperties.Add(mqtt.YieldProperty, o.Yield)
+	if o.Yields {
+		p.UserProperties = p.UserProperties.Add(mqtt.YieldProperty, "1")
 	}
 	if o.senders && p.UserProperties.Get(senderProperty) == "" {
 		p.UserProperties = p.UserProperties.Add(senderProperty, "1")

@@ -87,8 +87,6 @@ func (d *DialConfig) sendScouts(ctx context.Context, works func(prefer func())) 
 func (d *DialConfig) scout(ctx context.Context, server Dialer, wait time.Duration) bool {
 	o := d.sideOptions()
 	o.Version = d.Options.Version
-	o.Yield = mqtt.YieldConnection // it must displace no other
-
 	if o.ClientID == "" && o.Version == mqtt.V31 { // its servers assign no ids
 		o.ClientID = rand.Text()[:23]
 	}

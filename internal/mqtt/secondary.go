@@ -4,6 +4,10 @@ package mqtt
 // connection has another client id.
 const SecondaryProperty = "foxmq-secondary"
 
+// YieldProperty in CONNECT says that no later process may resume the session. So while it is
+// disconnected, what waits for it in shared subscriptions goes to the connected members.
+const YieldProperty = "foxmq-yield"
+
 // SecondaryRefusal is the reason string for a subscription that would leave out topics on such a
 // connection.
 const SecondaryRefusal = SecondaryProperty + ": this connection has another client ID, and may not read all " +

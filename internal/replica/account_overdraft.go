@@ -3,7 +3,6 @@ package replica
 import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/account"
-	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/limit"
 )
 
@@ -31,7 +30,7 @@ func (all *waitingMessages) mayOverdraw(s *session, b *body, own int) bool {
 	}
 
 	held := limit.Tally{Count: q.live - q.direct.Count, Bytes: q.bytes}
-	if s.yields&command.YieldsMessages != 0 && s.memberships > 0 {
+	if s.yields && s.memberships > 0 {
 		held = q.reserved
 	}
 

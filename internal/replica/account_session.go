@@ -123,7 +123,6 @@ func (all *sessions) chargeConnection(s *session, sign int) {
 	all.step.Counts.Connections += sign
 	all.step.Counts.FollowerConnections += sign * limit.OneIf(follower.Is(s.conn.Node))
 	s.account.Add(limit.PoolConnections, sign)
-	all.indexYielding(s, sign)
 }
 
 // changeUser transfers a session to another user. It must be called before the session's new

@@ -419,7 +419,7 @@ var linearCommands = map[string]costlyCommand{
 		return &command.End{Connection: 2, PublishWill: true}
 	},
 	"TakeBacklog of a group that takes turns": func(p *priced, n int) command.Command {
-		p.crowd(1, n, command.Connect{User: "crowd", Expiry: 60, Yields: command.YieldsMessages}, func(c uint64) {
+		p.crowd(1, n, command.Connect{User: "crowd", Expiry: 60, Yields: true}, func(c uint64) {
 			p.must(1, subscription(c, inTurns))
 			p.must(1, &command.Publish{Connection: c, Message: *letter("t", 1, false)})
 			p.must(1, &command.End{Connection: c})

@@ -48,7 +48,7 @@ var mayDiffer = because(map[string]string{
 	"it only decides when a map is copied to free memory": `
 		replica.session.peak replica.queue.movablePeak claims.claimant.peak replica.lane.keptPeak
 		replica.ownerships.peakByID .peakLive replica.sessionWork.peak .suspendedPeak topic.node.peak
-		replica.checkedWills.peak replica.sessions.yieldingPeak`,
+		replica.checkedWills.peak`,
 
 	"a counter for metrics, which begins at 0 with each start": `
 		replica.Machine.outcomes replica.node.deaths .forbidden replica.Follower.Deaths

@@ -32,11 +32,10 @@ func (s *session) appendDetails(dst []byte) []byte {
 		codec.Bit(s.scoped, sessionScoped) |
 		codec.Bit(s.lostShare, sessionLostShare) |
 		codec.Bit(s.lastLink != 0, sessionLastLink) |
-		codec.Bit(s.yields != 0, sessionYields)
+		codec.Bit(s.yields, sessionYields)
 
 	dst = codec.AppendNumbers(dst, s.connectedAt)
 	dst = append(dst, flags)
-	dst = s.yields.AppendTo(dst)
 	if s.lastLink != 0 {
 		dst = codec.AppendNumbers(dst, s.lastLink)
 	}
@@ -58,7 +57,8 @@ func (l *loader) sessionDetails(s *session) {
 	flags := l.Byte()
 	if flags&sessionYields != 0 {
 		l.Check(s.connectedAt > 0, "a session yields, but has no index of its CONNECT")
-		s.yields = l.Yields()
+		l.Require(level.Yields)
+		s.yields = true
 	}
 	s.scoped = account.CheckScoped(&l.Reader, flags&sessionScoped != 0, s.client, s.user)
 	if flags&sessionLostShare != 0 {

@@ -22,10 +22,6 @@ type sessions struct {
 	filters  topic.Trie[*session, subscriptionOptions] // the subscriptions of persistent sessions, except shared ones
 	present  topic.Names[*session]                     // the connected sessions, by topic.Presence
 
-	// The sessions whose connections yield, in the order of their CONNECTs; see session_yield.go.
-	yielding     map[*account.Account][]*session
-	yieldingPeak int32 // for container.Delete
-
 	wills checkedWills // also those of visitors
 
 	// The timers of disconnected sessions. A timer is urgent if a client may be waiting for its
@@ -44,7 +40,6 @@ func newSessions(s *step.Step, accounts *account.Table) sessions {
 		step:     s,
 		accounts: accounts,
 		byClient: map[string]*session{},
-		yielding: map[*account.Account][]*session{},
 		wills:    checkedWills{first: map[*account.Account]*checkedWill{}},
 	}
 }
@@ -58,10 +53,10 @@ type session struct {
 	overtaken  command.Conn // an earlier connection that was taken over but may still publish; see overtake
 	connected  bool
 	persistent bool
-	lostShare  bool           // see Session.LostShare
-	yields     command.Yields // as its last CONNECT has said
-	expiry     uint32         // session expiry interval in seconds; 0: the session ends with the connection
-	peak       int32          // of the map subscriptions, for container.Delete
+	lostShare  bool   // see Session.LostShare
+	yields     bool   // see command.Connect.Yields
+	expiry     uint32 // session expiry interval in seconds; 0: the session ends with the connection
+	peak       int32  // of the map subscriptions, for container.Delete
 
 	leftAt     int64    // consensus time of the end of conn; 0 if connected, or below level.LastSeen
 	lastLink   uint64   // the last Link.Number of conn that was not refused
@@ -119,10 +114,8 @@ func (m *Machine) attach(c *command.Connect, conn command.Conn, before attempts,
 	a := m.accounts.Pin(account.HolderOf(c.ClientID, c.User, m.trust.isScoped(c)))
 	defer m.accounts.Unpin(a)
 
-	old := m.sessions.byClient[c.ClientID]
-	m.displace(a, c, old, res)
-
 	// A session that would exceed the user's share or quota is replaced instead of resumed.
+	old := m.sessions.byClient[c.ClientID]
 	wantsResume := !c.Clean && m.Stored(c.ClientID) && m.takeoverOf(c, &m.step.Meter) == takeoverResumes
 	present := wantsResume && m.accounts.Allows(m.exceedsResume(a, old))
 	if !m.mayConnect(a, c, res.Node, old, present) {

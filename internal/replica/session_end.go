@@ -54,11 +54,7 @@ func (m *Machine) endConnections(nodes []*node, res *effect.Result) {
 		offline := func(h *storedSubscription) bool { return !h.session.connected }
 		g.online = container.Shrunk(slices.DeleteFunc(g.online, offline))
 	}
-	m.settleMany(ended, res)
-}
 
-// settleMany settles sessions whose connections have just ended, or leaves that to later transactions.
-func (m *Machine) settleMany(ended []*session, res *effect.Result) {
 	limit := m.Price() + timerBudget
 	spent := func() bool { return m.budgets.enforced() && m.Price() >= limit || m.tooLongAlone() }
 	for _, s := range ended {
@@ -128,7 +124,7 @@ func (m *Machine) settle(s *session, since int64, lag byte, res *effect.Result) 
 	}
 	m.ownerships.end(s, command.UntilConnection)
 	m.reassignShared(s, res)
-	if s.yields&command.YieldsMessages != 0 {
+	if s.yields {
 		m.groups.eachMembership(s, m.groups.noteHolder)
 	}
 

@@ -20,9 +20,7 @@ import (
 
 // yieldsBacklog reports whether the member is a holder of a group that takes turns, once it is
 // disconnected and has messages.
-func (h *storedSubscription) yieldsBacklog() bool {
-	return h.session.yields&command.YieldsMessages != 0
-}
+func (h *storedSubscription) yieldsBacklog() bool { return h.session.yields }
 
 // takesBacklog reports whether a connected member may get yielded messages. At QoS 0, a client that
 // only takes a look would get all of them, and return none.

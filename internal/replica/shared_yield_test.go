@@ -8,10 +8,14 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/limit"
 )
 
 const inTurns = "$share/g/t"
+
+// What a member does with its messages while it is disconnected.
+const yields, keeps = true, false
 
 // yieldingGroup is a group that takes turns, with the part of its members' nodes. Its messages count
 // upwards.
@@ -26,7 +30,7 @@ func newYieldingGroup(t *testing.T, room int) *yieldingGroup {
 	return &yieldingGroup{town: w, publisher: w.guest("bob")}
 }
 
-func (g *yieldingGroup) join(id string, yields command.Yields) visitor {
+func (g *yieldingGroup) join(id string, yields bool) visitor {
 	v := g.enter("ann", command.Connect{ClientID: id, Expiry: 60, Yields: yields})
 	v.subscribe(inTurns)
 	return v
@@ -88,13 +92,13 @@ func (g *yieldingGroup) expectAll(v visitor) {
 
 func TestASuccessorGetsTheBacklogBeforeNewerMessages(t *testing.T) {
 	g := newYieldingGroup(t, 10)
-	dead := g.join("dead", command.YieldsMessages)
+	dead := g.join("dead", yields)
 	g.publish(2)
 	dead.leave()
 	g.publish(8)
 
 	// The dead member's session is full, so these have to make room.
-	successor := g.join("successor", 0)
+	successor := g.join("successor", keeps)
 	g.publish(7)
 	g.expectAll(successor)
 
@@ -108,7 +112,7 @@ func TestABacklogThatFillsTheQuotaCostsItsSuccessorsNoNewMessage(t *testing.T) {
 	for pool, quota := range map[limit.Pool]int64{limit.PoolWaiting: 20, limit.PoolWaitingBytes: 20_000} {
 		g := newYieldingGroup(t, 1000)
 		g.do(quotaOf("ann", pool, quota))
-		g.join("dead", command.YieldsMessages).leave()
+		g.join("dead", yields).leave()
 		for len(g.drops) == 0 {
 			g.publish(1)
 		}
@@ -116,12 +120,12 @@ func TestABacklogThatFillsTheQuotaCostsItsSuccessorsNoNewMessage(t *testing.T) {
 		g.drops = nil
 
 		// This one dies too, while its user is above the quota.
-		second := g.join("second", command.YieldsMessages)
+		second := g.join("second", yields)
 		g.take(second)
 		g.publish(5)
 		second.leave()
 
-		third := g.join("third", command.YieldsMessages)
+		third := g.join("third", yields)
 		g.take(third)
 		g.publish(2)
 		g.expectAll(third)
@@ -130,10 +134,10 @@ func TestABacklogThatFillsTheQuotaCostsItsSuccessorsNoNewMessage(t *testing.T) {
 
 func TestAMemberThatDoesNotYieldKeepsItsMessages(t *testing.T) {
 	g := newYieldingGroup(t, 10)
-	absent := g.join("absent", command.YieldsConnection).leave()
+	absent := g.join("absent", keeps).leave()
 	g.publish(2)
 
-	other := g.join("other", command.YieldsMessages)
+	other := g.join("other", yields)
 	g.take(other)
 	g.publish(1)
 	if own, others := g.waitingFor(absent), g.waitingFor(other); own != 2 || others != 1 {
@@ -143,7 +147,7 @@ func TestAMemberThatDoesNotYieldKeepsItsMessages(t *testing.T) {
 
 func TestAMemberAtQoS0GetsNewMessagesAndLeavesTheBacklog(t *testing.T) {
 	g := newYieldingGroup(t, 10)
-	g.join("dead", command.YieldsMessages).leave()
+	g.join("dead", yields).leave()
 	g.publish(5)
 
 	onlooker := g.guest("ann")
@@ -155,14 +159,14 @@ func TestAMemberAtQoS0GetsNewMessagesAndLeavesTheBacklog(t *testing.T) {
 		t.Errorf("it gets %d new messages, want 1", len(sent))
 	}
 
-	successor := g.join("successor", command.YieldsMessages)
+	successor := g.join("successor", yields)
 	g.publish(10) // these have to make room
 	g.expectAll(successor)
 }
 
 func TestAMemberThatRaisesItsQoSIsToldOfTheBacklog(t *testing.T) {
 	g := newYieldingGroup(t, 10)
-	g.join("dead", command.YieldsMessages).leave()
+	g.join("dead", yields).leave()
 	g.publish(1)
 
 	member := g.guest("ann")
@@ -179,10 +183,10 @@ func TestAMemberThatRaisesItsQoSIsToldOfTheBacklog(t *testing.T) {
 
 func TestConnectedMembersShareABacklog(t *testing.T) {
 	g := newYieldingGroup(t, 100)
-	g.join("dead", command.YieldsMessages).leave()
+	g.join("dead", yields).leave()
 	g.publish(20)
 
-	a, b := g.join("a", 0), g.join("b", 0)
+	a, b := g.join("a", keeps), g.join("b", keeps)
 	g.take(a)
 	if g.waitingFor(a) != 10 || g.waitingFor(b) != 10 || g.HasBacklog(inTurns) {
 		t.Errorf("the members have %d and %d messages", g.waitingFor(a), g.waitingFor(b))
@@ -191,8 +195,8 @@ func TestConnectedMembersShareABacklog(t *testing.T) {
 
 func TestWhatAFullMemberCannotTakeDoesNotStayWithADeadOne(t *testing.T) {
 	g := newYieldingGroup(t, 10)
-	g.join("dead", command.YieldsMessages).leave()
-	slow := g.join("slow", command.YieldsMessages)
+	g.join("dead", yields).leave()
+	slow := g.join("slow", yields)
 	g.publish(15)
 
 	g.handle(slow, 10)
@@ -205,7 +209,7 @@ func TestAProgramThatRestartsGetsAllMessagesInOrder(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		g := newYieldingGroup(t, 1000)
-		program := g.join("0", command.YieldsMessages)
+		program := g.join("0", yields)
 
 		for range 30 {
 			for range random.IntN(4) {
@@ -225,8 +229,21 @@ func TestAProgramThatRestartsGetsAllMessagesInOrder(t *testing.T) {
 			if random.IntN(3) > 0 {
 				id = fmt.Sprint(g.Index())
 			}
-			program = g.join(id, command.YieldsMessages)
+			program = g.join(id, yields)
 		}
 		g.expectAll(program)
+	}
+}
+
+func TestYieldsWaitForTheirLevel(t *testing.T) {
+	w := newTown(t, level.Yields-1, func(*limit.Limits) {})
+	v := w.resident("ann")
+	for _, cmd := range []command.Command{
+		&command.Connect{Connection: 99, ClientID: "x", Yields: true},
+		&command.TakeBacklog{Connection: v.number, Filter: inTurns},
+	} {
+		if got := w.do(cmd).Outcome; got != effect.Invalid {
+			t.Errorf("%+v has the outcome %d", cmd, got)
+		}
 	}
 }

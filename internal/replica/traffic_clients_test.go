@@ -65,7 +65,7 @@ func (x *traffic) connect(id string) command.Command {
 		c.User = ""
 	}
 	if x.Level() >= level.Yields && x.uses("yields") {
-		c.Yields = command.Yields(x.IntN(4))
+		c.Yields = x.oneIn(2)
 	}
 
 	if x.uses("wills") {

@@ -59,8 +59,7 @@ func (x *traffic) crashAKeyedMember() {
 func (x *traffic) replaceAYieldingMember() {
 	var conn uint64
 	for _, id := range []string{"v", "y"} {
-		yields := command.YieldsMessages | command.YieldsConnection
-		conn = x.connectAnew(0, command.Connect{ClientID: id, Expiry: 99, Yields: yields})
+		conn = x.connectAnew(0, command.Connect{ClientID: id, Expiry: 99, Yields: true})
 		cmd := subscription(conn, inTurns)
 		cmd.Subscriptions[0].QoS = 1
 		x.submit(0, cmd)

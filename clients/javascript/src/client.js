@@ -137,7 +137,7 @@ class Client extends Writer {
     await subscription.open(subscription, options)
 
     // A quota may have been measured for a program whose shared subscriptions need no connection.
-    if (shared && refusal?.reasonCode === QUOTA_EXCEEDED) this.feeds.warnings.warn(refusal.message)
+    if (this.members.size > 0 && refusal?.reasonCode === QUOTA_EXCEEDED) this.feeds.warnings.warn(refusal.message)
     else if (refusal) this.link.report(refusal)
     return subscription
   }
@@ -224,8 +224,15 @@ class Client extends Writer {
     const worker = new Worker(settings, queue, handler, options, this.workerWarnings)
     this.workers.add(worker)
     worker.done.catch(ignore).then(() => this.workers.delete(worker))
-    await worker.start(options)
+    await worker.start(options, () => this.makeRoom())
     return worker
+  }
+
+  /** Moves the latest shared subscription to the client's own connection, and reports whether there was one. */
+  makeRoom () {
+    const member = [...this.members.values()].reverse().find(({ subscription }) => subscription?.canMove)
+    member?.subscription?.moveToClient()
+    return member !== undefined
   }
 
   /** @param {WaitOptions} options */

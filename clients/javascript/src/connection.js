@@ -271,12 +271,12 @@ class Connection {
 
 /** @param {import('./settings').Settings & { password?: Buffer }} settings */
 function encodeConnect ({ clientId, username, password, keepAlive, will, jobs, sessionExpiry = 0, yields }) {
-  /** @type {Record<string, string | string[]>} */
+  /** @type {Record<string, string>} */
   const userProperties = { 'foxmq-sender': '1' }
 
   // The node then refuses a subscription that may lack topics of the main client ID, or that loses its permission.
   if (sessionExpiry || jobs) userProperties['foxmq-secondary'] = '1'
-  if (yields) userProperties['foxmq-yield'] = yields
+  if (yields) userProperties['foxmq-yield'] = '1'
 
   return encode({
     cmd: 'connect',

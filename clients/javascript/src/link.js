@@ -8,7 +8,8 @@ const { Call, Deferred, ignore, onAbort, startTimeout } = require('./waiting')
 
 /**
  * @typedef {import('./servers').Target} Target
- * @typedef {import('./connection').Observer & { unreachable?: () => void, closed?: (error: FoxMQError) => void }} Observer
+ * @typedef {import('./connection').Observer &
+ *   { unreachable?: (latest: FoxMQError) => void, closed?: (error: FoxMQError) => void }} Observer
  */
 
 const PASSWORD_TIMEOUT = 30000
@@ -22,9 +23,6 @@ const TAKEN_OVER = 0x8E
 
 /** From this level on, a CONNECT that a node orders late cannot end a newer connection. */
 const LATE_CONNECTS_LEVEL = 9
-
-/** From this level on, nodes follow foxmq-yield. */
-const YIELD_LEVEL = 11
 
 class Link {
   /** @param {import('./settings').Settings} settings */
@@ -58,8 +56,6 @@ class Link {
     this.unansweredConnects = 0
     this.wasConnected = false
     this.scouting = false
-    /** Its connection may have to make room for another one of its user. */
-    this.yields = false
     /** Whether close does that. */
     this.endsSession = true
 
@@ -121,11 +117,10 @@ class Link {
     this.noteFailure(server, error)
     this.notify(this.settings.onStatus, { connected: false, server: server.name, error })
     if (!this.wasConnected) this.checkFirstLogin(error, wrongNode)
-    else if (!ready && this.isDisplacedBy(error)) throw wrap('refused', 'there is no room for its connection', error)
     else if (this.isFinal(error, wrongNode)) throw error
 
     if (!ready) this.failedAttempts++
-    if (this.isUnreachable) this.observers.forEach((observer) => observer.unreachable?.())
+    if (this.isUnreachable) this.observers.forEach((observer) => observer.unreachable?.(error))
     return ready && performance.now() - began > MAX_PAUSE
   }
 
@@ -232,7 +227,8 @@ class Link {
     if (error.code !== 'disconnected' && !wrongNode) this.refusal = this.refusal ?? error
 
     // One node may be set up wrongly. But a further connection begins with a node that has admitted the client.
-    if (this.refusal && (this.isSide || this.allHaveFailed())) throw this.refusal
+    const allHaveFailed = this.servers.labels.every((label) => this.failures.has(label))
+    if (this.refusal && (this.isSide || allHaveFailed)) throw this.refusal
     if (wrongNode && this.allFailLike(error)) throw error
   }
 
@@ -246,18 +242,6 @@ class Link {
     return this.allFailLike(error) && typeof this.settings.password !== 'function'
   }
 
-  /**
-   * Reports whether a refusal means that the link has lost its place among its user's connections.
-   * @param {FoxMQError} error
-   */
-  isDisplacedBy ({ reasonCode }) {
-    return this.yields && reasonCode === QUOTA_EXCEEDED && this.allHaveFailed()
-  }
-
-  allHaveFailed () {
-    return this.servers.labels.every((label) => this.failures.has(label))
-  }
-
   /** @param {FoxMQError} error */
   allFailLike ({ code }) {
     return this.servers.every((label) => this.failures.get(label)?.code === code)
@@ -269,7 +253,6 @@ class Link {
     this.clientId = connection.clientId
     this.wasConnected = true
     this.failures.clear()
-    this.yields = this.settings.yields !== undefined && connection.level >= YIELD_LEVEL
     this.failedAttempts = 0
 
     // Only a login that has worked shares its pauses. A first one may be refused for its client ID alone.
@@ -314,8 +297,7 @@ class Link {
    * @param {Target} server
    */
   async scout (server) {
-    const yields = ['connection'] // it must displace no other
-    const overrides = { clientId: this.sideId('probe'), will: undefined, sessionExpiry: 0, yields, patience: MIN_PATIENCE }
+    const overrides = { clientId: this.sideId('probe'), will: undefined, sessionExpiry: 0, patience: MIN_PATIENCE }
     const scout = await this.dial(server, overrides, {
       up: (connection) => connection.disconnect(new FoxMQError('closed', 'the probe was answered'))
     })

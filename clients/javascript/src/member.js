@@ -3,8 +3,8 @@
 // It has a connection of its own. A group takes messages back only when a connection ends, and on another connection the
 // unacknowledged ones would hold up all that follows. A session keeps them if the group has no other member.
 //
-// The connection yields. What waits in its session goes to the next member, such as the program after a restart. And if the
-// user needs its place in a quota, the subscription goes on without a session.
+// The session yields: what waits in it goes to the next member, such as the program after a restart. And if the client's
+// worker needs the connection's place in a quota, the subscription goes on without a session.
 const { createHash } = require('node:crypto')
 const { FoxMQError, hasCode } = require('./errors')
 const { Feed } = require('./feeds')
@@ -21,8 +21,10 @@ const { Deferred } = require('./waiting')
 
 const SUCCESS = 0
 
-/** Is in the reason with which a node closes a connection that has yielded its place. */
-const DISPLACED = 'foxmq-yield:'
+/** From this level on, nodes follow foxmq-yield. */
+const YIELD_LEVEL = 11
+
+const NO_ROOM = "the user's quota has no other connection for a worker"
 
 /** Of the read messages. A node that fails cannot have lost more acknowledgements than it gets in a moment. */
 const REMEMBERED = 8192
@@ -71,7 +73,7 @@ class Member extends Session {
    * @param {string} name
    */
   constructor (clientFeeds, name) {
-    super(clientFeeds.link, name, { shared: true, yields: ['messages', 'connection'] })
+    super(clientFeeds.link, name, { shared: true, yields: true })
     this.clientFeeds = clientFeeds
     this.link.endsSession = !this.link.clientId // an earlier process may have left messages in it
     /** @type {MemberSubscription | undefined} */
@@ -98,8 +100,6 @@ class Member extends Session {
   /** @param {FoxMQError} error */
   closed (error) {
     this.tried.resolve()
-    const { subscription } = this
-    if (subscription?.begun && !subscription.ended && this.link.isDisplacedBy(error)) subscription.goOnWithoutSession(error)
     super.closed(error)
   }
 
@@ -199,29 +199,51 @@ class MemberSubscription extends SessionlessMemberSubscription {
     if (!this.recent.has(message)) super.receive(message)
   }
 
-  /**
-   * A program that works at its quota must not get an error for making room there, since that may end it.
-   * @param {FoxMQError} cause
-   */
-  tellGap (cause) {
-    const { link, warnings } = this.member.clientFeeds
-    const isQuiet = cause.message.includes(DISPLACED) && this.onGap === link.settings.onError
-    if (isQuiet) warnings.warn(`messages at QoS 0 on "${this.filter}" may be missing: ${cause.message}`)
-    else super.tellGap(cause)
+  get hasSession () {
+    return this.feeds === this.member
+  }
+
+  get canMove () {
+    const isOpen = this.link !== this.member.link
+    return this.hasSession && isOpen && !this.ended && this.member.link.connection !== undefined
+  }
+
+  /** Subscribes on the client's own connection, which then gets what waits in the session. */
+  async moveToClient () {
+    const { clientFeeds, link } = this.member
+    clientFeeds.warnings.warn(`the subscription to "${this.filter}" has given up its session, and will lose unread messages: ${NO_ROOM}`)
+    this.member.byFilter.clear() // the subscription outlasts the link
+    this.feeds = clientFeeds
+
+    // If it disconnects first, no new message overtakes those in the session. But an older cluster passes them on only
+    // when the session ends, and only if the group has another member by then.
+    if (link.connection && link.connection.level >= YIELD_LEVEL) {
+      const observer = { closed: this.fail.bind(this) }
+      clientFeeds.link.observers.add(observer)
+      link.endsSession = false
+      await this.disconnect()
+      clientFeeds.link.observers.delete(observer)
+      if (this.ended) return
+
+      // The default for a gap is onError, which may end a program that only works at its quota.
+      if (this.onGap !== link.settings.onError) this.interrupt(link.errorAtServer('disconnected', NO_ROOM))
+    }
+    this.cleanups.push(clientFeeds.listen(this.filter, this))
   }
 
   /**
-   * Subscribes on the client's own connection, which then gets what waits in the session.
-   * @param {FoxMQError} cause
+   * @param {Message[]} messages
+   * @param {number} index
    */
-  goOnWithoutSession (cause) {
-    const feeds = this.member.clientFeeds
-    feeds.warnings.warn(`the subscription to "${this.filter}" has given up its session, and will lose unread messages: ${cause.message}`)
+  begin (messages, index) {
+    super.begin(messages, index)
+    if (!this.hasSession) this.disconnect()
+  }
 
+  disconnect () {
+    const { link } = this.member
     this.dropUnacknowledged()
-    this.member.byFilter.clear()
-    this.feeds = feeds
-    this.cleanups.push(feeds.listen(this.filter, this))
+    return link.close(link.errorAtServer('closed', NO_ROOM))
   }
 
   /** The cluster sends these messages again, to this member or another. */

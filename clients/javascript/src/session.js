@@ -26,7 +26,7 @@ class Session extends Feeds {
   /**
    * @param {Link} client
    * @param {string} name ends its client ID; with a random one, no later process inherits the session
-   * @param {{ shared?: boolean, yields?: string[] }} terms
+   * @param {{ shared?: boolean, yields?: boolean }} terms
    */
   constructor (client, name = randomUUID().slice(0, 8), terms = {}) {
     const clientId = client.sideId(`subscribe-${name}`)

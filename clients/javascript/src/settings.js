@@ -5,9 +5,9 @@ const { Servers } = require('./servers')
 
 /**
  * @typedef {ReturnType<typeof parseServer>} Server
- * @typedef {ReturnType<typeof readSettings> & { jobs?: number, sessionExpiry?: number, shared?: boolean, yields?: string[] }} Settings
+ * @typedef {ReturnType<typeof readSettings> & { jobs?: number, sessionExpiry?: number, shared?: boolean, yields?: boolean }} Settings
  *   jobs is a worker's concurrency; sessionExpiry is in seconds; shared means that it serves a shared subscription;
- *   yields has the values of foxmq-yield
+ *   yields sets foxmq-yield
  */
 
 /**

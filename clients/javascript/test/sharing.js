@@ -158,34 +158,46 @@ it('makes room for a worker at a quota, and loses nothing', async (t) => {
   assert.deepEqual(errors, [])
 })
 
-it('makes room for another program at a quota, while a read waits', async (t) => {
-  const errors = []
-  collectWarnings(t)
-  const options = atAQuota('room-for-others', errors)
-  const client = await node.connect(t, options)
-  const reads = []
-  for (const name of range(2)) reads.push(texts(await client.subscribe(`$share/group/room-for-others/${name}`), 1))
+it('makes no room for another program at a quota', async (t) => {
+  const options = atAQuota('no-room', [])
+  const [client, other] = [await node.connect(t, options), await node.connect(t)]
+  const member = await client.subscribe('$share/group/no-room')
+  await other.publish('no-room', 'unread')
+  await assert.rejects(node.connect(t, { ...options, timeout: 300 }), { code: 'timeout' })
 
-  const other = await node.connect(t, options)
-  for (const name of range(2)) await other.publish(`room-for-others/${name}`, name)
-  assert.deepEqual(await Promise.all(reads), [['0'], ['1']])
-  assert.deepEqual(errors, [])
+  const successor = await other.subscribe('$share/group/no-room')
+  member.close()
+  assert.deepEqual(await texts(successor, 1), ['unread'])
 })
 
-it('takes turns after two members have made room', async (t) => {
-  const warnings = collectWarnings(t)
-  const options = atAQuota('two-make-room', [])
+it('takes turns after two members have made room, while their reads wait', async (t) => {
+  const errors = []
+  collectWarnings(t)
+  const options = atAQuota('two-make-room', errors)
   node.command('quota', 'set', 'two-make-room', '--connections=3', `--admin-addr=${node.admin}`)
   const client = await node.connect(t, options)
   const members = [await client.subscribe('$share/group/two-make-room'), await client.subscribe('$share/group/two-make-room')]
+  const reads = members.map((member) => texts(member, 2))
 
-  for (const other of [await node.connect(t, options), await node.connect(t, options)]) await other.get('two-make-room')
+  await client.work('two-make-room', () => {}, { filter: 'two-make-room/jobs' })
+  assert.deepEqual(members.map(({ hasSession }) => hasSession), [true, false])
+  await client.work('two-make-room', () => {}, { filter: 'two-make-room/jobs' })
   await until(() => client.feeds.byFilter.get('$share/group/two-make-room')?.active.size === 2)
   for (const text of range(4)) await client.publish('two-make-room', text)
 
-  const got = await Promise.all(members.map((member) => texts(member, 2)))
-  assert.deepEqual(got.flat().sort(), range(4))
-  assert.match(warnings.join(), /messages at QoS 0 on .* may be missing/)
+  assert.deepEqual((await Promise.all(reads)).flat().sort(), range(4))
+  assert.deepEqual(errors, [])
+})
+
+it('ends a member that is moving with its client', async (t) => {
+  collectWarnings(t)
+  const client = await node.connect(t)
+  const member = await client.subscribe('$share/group/moving')
+  const read = member.next()
+
+  client.makeRoom()
+  client.link.close(client.link.errorAtServer('closed', 'the client is closed'))
+  assert.equal((await read).done, true)
 })
 
 it('leaves an inherited backlog if subscribe is aborted', async (t) => {

@@ -25,7 +25,6 @@ from ._servers import Servers, describe, key_of
 
 MIN_LEVEL = 8
 LATE_CONNECT_LEVEL = 9  # from here on, an attempt that was given up cannot take over a later one
-YIELD_LEVEL = 11  # from here on, nodes follow foxmq-yield
 
 # Seconds for each step of a handshake. They double with each round over the servers, in case all are slow.
 FIRST_PATIENCE = 2
@@ -45,10 +44,6 @@ TEMPORARY = (0x80, 0x83, 0x88, 0x89, 0x97, 0x9C, 0x9D, 0x9F)
 NO_MQTT_5 = (0x01, 0x84)
 
 
-class Displaced(Refused):
-    """A connection that yields has lost its place among its user's connections."""
-
-
 class Part:
     """A part of a client whose state follows the connection."""
 
@@ -61,8 +56,8 @@ class Part:
     def disconnected(self) -> None:
         """The connection has ended, and with it its requests and subscriptions."""
 
-    def unreachable(self) -> None:
-        """Each server has been tried in vain since then."""
+    def unreachable(self, error: Error) -> None:
+        """Each server has been tried in vain since then. The error is that of the latest attempt."""
 
     def ended(self, error: Error) -> None:
         """No further connection will follow."""
@@ -148,7 +143,7 @@ class Link:
             await self._reconnect()
         except Exception as error:
             cause = network_error(error, "")
-            if self._was_connected and not isinstance(cause, Displaced):
+            if self._was_connected:
                 log.error("%s has stopped: %s", self._title(), cause)
             settle(self._ready, cause)
             self._on_failure(cause)
@@ -181,7 +176,7 @@ class Link:
                     connection = await self._open(server, self.options, attempts)
             except Error as error:
                 self._attempt_failed(server, error)
-                self._count_failure()
+                self._count_failure(error)
                 if not self._servers.has_further_address:  # often only one of IPv4 and IPv6 works
                     await self._pause(attempts)
             else:
@@ -226,9 +221,8 @@ class Link:
     async def _is_worth_trying(self, server: Server, attempts: int) -> bool:
         """Probe a server under another client ID, which leaves the present connection alone."""
         client_id = f"{self.options.client_id}/probe-{secrets.token_hex(4)}" if self.has_own_id else ""
-        options = dataclasses.replace(self.side_options(client_id), yields=("connection",))  # it must displace no other
         try:
-            connection = await self._open(server, options, attempts)
+            connection = await self._open(server, self.side_options(client_id), attempts)
         except WrongNode:
             return False
         except Error as error:
@@ -246,20 +240,16 @@ class Link:
             self._first_login_failed(error)
             return
 
-        has_yielded = self.options.yields and self.level >= YIELD_LEVEL and error.code == packets.QUOTA_EXCEEDED
-        if has_yielded and self._servers.all_have_failed():
-            raise Displaced(error.cause, error.server, error.code)
-
         # A load balancer may choose another node next time, and a function may have a better password.
         may_pass = isinstance(error, WrongNode) or callable(self.options.password)
         if isinstance(error, Denied) and not may_pass and self._servers.all_deny():
             raise error
 
-    def _count_failure(self) -> None:
+    def _count_failure(self, error: Error) -> None:
         self._failed_attempts += 1
         if self.is_unreachable:
             for part in self.parts:
-                part.unreachable()
+                part.unreachable(error)
 
     def _first_login_failed(self, error: Error) -> None:
         if self.options.session_expiry and error.code == packets.QUOTA_EXCEEDED:

@@ -3,8 +3,8 @@
 It has a connection of its own. A group takes messages back only when a connection ends, and on another connection the
 unacknowledged ones would hold up all that follows. A session keeps them if the group has no other member.
 
-The connection yields. What waits in its session goes to the next member, such as the program after a restart. And if the
-user needs its place in a quota, the subscription goes on without a session.
+The session yields: what waits in it goes to the next member, such as the program after a restart. And if the client's
+worker needs the connection's place in a quota, the subscription goes on without a session.
 """
 
 from __future__ import annotations
@@ -14,14 +14,16 @@ from typing import NamedTuple
 
 from ._connection import Connection
 from ._errors import Closed, Error, Refused, log
-from ._link import Displaced, Link
+from ._link import Link
 from ._loop import Loop
-from ._message import Message, size_of
+from ._message import Message, Position, size_of
 from ._packets import Packet
 from ._routes import DIRECT, Listener, Route, Routes
 from ._subscription import GAP, Moment, SubscriptionInbox, moment_of
 
+YIELD_LEVEL = 11  # from here on, nodes follow foxmq-yield
 REMEMBERED = 8192  # read messages; a node that fails cannot have lost more acknowledgements than it gets in a moment
+NO_ROOM = "the user's quota has no other connection for a worker"
 
 
 class Delivery(NamedTuple):
@@ -76,10 +78,12 @@ class MemberRoutes(Routes):
         self._inbox.drop_unacknowledged()
         super().disconnected()
 
+    def release(self) -> None:
+        """Let the listener outlast the link."""
+        self._routes.clear()
+
     def ended(self, error: Error) -> None:
-        if isinstance(error, Displaced) and self._routes:
-            self._routes.clear()
-            self._inbox.go_on_without_session(error)
+        self._inbox.finish_acknowledging()
         super().ended(error)
 
     def _leave(self, route: Route) -> None:
@@ -102,25 +106,26 @@ class SessionlessMemberInbox(SubscriptionInbox):
 class MemberInbox(SessionlessMemberInbox):
     has_session = True
 
-    def __init__(self, loop: Loop, link: Link, client_routes: Routes, filter: str) -> None:
-        routes = MemberRoutes(link, self)
-        link.parts = [routes]
+    def __init__(self, loop: Loop, link: Link, filter: str) -> None:
+        self._own_routes = MemberRoutes(link, self)
+        link.parts = [self._own_routes]
         link.ends_session = not link.has_own_id  # an earlier process may have left messages in it
-        super().__init__(routes, filter)
+        super().__init__(self._own_routes, filter)
+        self.link = link
         self._loop = loop
-        self._link = link
-        self._client_routes = client_routes
+        self._is_open = False
         self._recent = Recent()  # guarded by changed
         self._unread: deque[Delivery] = deque()  # the messages of the queue that need an acknowledgement; guarded by changed
         self._read: deque[Delivery] = deque()  # the program adds to it, and the loop acknowledges
 
     async def open(self) -> None:
         await super().open()
-        self._link.ends_session = True
+        self.link.ends_session = True
+        self._is_open = True
 
     async def close(self, cancelled: bool = False) -> None:
         await super().close(cancelled)
-        await self._link.wait()
+        await self.link.wait()
 
     def hold(self, delivery: Delivery) -> None:
         """Take a message at QoS 1. The cluster limits how many are unacknowledged."""
@@ -136,13 +141,41 @@ class MemberInbox(SessionlessMemberInbox):
             if message not in self._recent:
                 super().deliver(message)
 
-    def go_on_without_session(self, cause: Error) -> None:
+    @property
+    def can_move(self) -> bool:
+        return self.has_session and self._is_open and not self.error and self.link.connection is not None
+
+    def move_to(self, client_routes: Routes) -> None:
         """Subscribe on the client's own connection, which then gets what waits in the session."""
-        log.warning("the subscription to %s has given up its session, and will lose unread messages: %s", self.filter, cause)
-        self.drop_unacknowledged()
+        log.warning("the subscription to %s has given up its session, and will lose unread messages: %s", self.filter, NO_ROOM)
         self.has_session = False
-        self._routes = self._client_routes
-        self._routes.add(self.filter, self)
+        self._own_routes.release()
+        self._routes = client_routes
+
+        # If it disconnects first, no new message overtakes those in the session. But an older cluster passes them on only
+        # when the session ends, and only if the group has another member by then.
+        if self.link.level < YIELD_LEVEL:
+            self._subscribe_again()
+        else:
+            self.link.ends_session = False
+            self.link.stop()
+            self._loop.spawn(self.link.wait()).add_done_callback(lambda _: self._subscribe_again())
+
+    def _subscribe_again(self) -> None:
+        if self._loop.ended:
+            self.end(self._loop.ended)
+        elif not self.error:
+            self._routes.add(self.filter, self)
+
+    def begin(self, messages: list[Message], position: Position) -> None:
+        super().begin(messages, position)
+        if not self.has_session:
+            self.link.stop()
+
+    def finish_acknowledging(self) -> None:
+        """Acknowledge what the program has read, ahead of DISCONNECT."""
+        self.drop_unacknowledged()
+        self._acknowledge_read()
 
     def drop_unacknowledged(self) -> None:
         """The cluster sends these messages again, to this member or another."""
@@ -154,11 +187,12 @@ class MemberInbox(SessionlessMemberInbox):
 
     def end(self, error: Error) -> None:
         if isinstance(error, Refused):  # another attempt would fail too
-            self._link.ends_session = True
+            self.link.ends_session = True
 
-        self.drop_unacknowledged()
-        self._acknowledge_read()  # ahead of DISCONNECT
+        self.finish_acknowledging()
         super().end(error)
+        if not self.has_session:
+            self.link.stop()
 
     def _pop(self) -> Message:
         message = super()._pop()

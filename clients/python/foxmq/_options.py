@@ -41,7 +41,7 @@ class Options:
     receive_maximum: int = 65535
     session_expiry: int = 0  # seconds
     is_worker: bool = False
-    yields: tuple[str, ...] = ()  # the values of foxmq-yield
+    yields: bool = False  # while it is disconnected, its groups' other members take what waits for it
     side_logins: Logins = field(default_factory=Logins, repr=False)  # shared by all copies
 
     @property

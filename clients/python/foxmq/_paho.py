@@ -106,7 +106,8 @@ class Paho:
         # The node then refuses a subscription that may lack topics of the main client ID, or that loses its permission.
         if options.session_expiry or options.is_worker:
             user.append(("foxmq-secondary", "1"))
-        user += [("foxmq-yield", value) for value in options.yields]
+        if options.yields:
+            user.append(("foxmq-yield", "1"))
         asked = properties(PacketTypes.CONNECT, user, ReceiveMaximum=options.receive_maximum)
         asked.SessionExpiryInterval = options.session_expiry
         resume = bool(options.session_expiry and options.client_id)

@@ -17,7 +17,7 @@ from ._link import Link
 from ._loop import Loop, now
 from ._member import MemberInbox, SessionlessMemberInbox
 from ._message import Message, Position
-from ._packets import NOT_AUTHORIZED, QUOTA_EXCEEDED, Packet
+from ._packets import NOT_AUTHORIZED, Packet
 from ._routes import SHARED, SNAPSHOT, Request, Route, Routes
 from ._subscription import Moment, SubscriptionInbox, moment_of
 
@@ -142,7 +142,7 @@ class Session:
         self._client_routes = client_routes
         self._routes: Routes | None = None
         self._latest: Link | None = None
-        self._members: dict[str, Link] = {}  # by the end of their client IDs
+        self._members: dict[str, MemberInbox] = {}  # by the end of their client IDs
         self._failure: Error | None = None  # of the latest login
         self._failed_at = 0.0
 
@@ -169,15 +169,24 @@ class Session:
             log.warning("the subscription to %s has no session, and will %s: %s", filter, loss, refusal)
         return inbox
 
+    def make_room(self) -> bool:
+        """Move the latest shared subscription to the client's own connection, and report whether there was one."""
+        for member in reversed(self._members.values()):
+            if member.can_move:
+                member.move_to(self._client_routes)
+                return True
+        return False
+
     def _inbox_in_session(self, filter: str) -> SubscriptionInbox:
         if filter.startswith(SHARED):
             name = self._member_name(filter)
-            self._members[name] = self._new_link(name, ("messages", "connection"), self._member_failed)
-            return MemberInbox(self._loop, self._members[name], self._client_routes, filter)
+            link = self._new_link(name, self._login_failed, yields=True)
+            self._members[name] = MemberInbox(self._loop, link, filter)
+            return self._members[name]
 
         if not self._routes:
             # With a random ID, no later process inherits the session.
-            link = self._new_link(secrets.token_hex(4), (), self._session_failed)
+            link = self._new_link(secrets.token_hex(4), self._session_failed)
             self._routes = SessionRoutes(link)
             link.parts = [self._routes]
             link.begin()
@@ -185,11 +194,11 @@ class Session:
 
     def _member_name(self, filter: str) -> str:
         """Return an unused name that is the same after a restart, so that a keyed group gives the program the same keys."""
-        self._members = {name: link for name, link in self._members.items() if not link.has_ended}
+        self._members = {name: member for name, member in self._members.items() if not member.link.has_ended}
         names = (hashlib.sha256(f"{number} {filter}".encode()).hexdigest()[:8] for number in itertools.count())
         return next(name for name in names if name not in self._members)
 
-    def _new_link(self, name: str, yields: tuple[str, ...], on_failure: Callable[[Error], None]) -> Link:
+    def _new_link(self, name: str, on_failure: Callable[[Error], None], yields: bool = False) -> Link:
         if self._failure and now() - self._failed_at < RETRY_AFTER:
             raise Refused(self._failure.cause, self._failure.server, self._failure.code)
 
@@ -201,11 +210,6 @@ class Session:
     def _login_failed(self, error: Error) -> None:
         self._failure = error
         self._failed_at = now()
-
-    def _member_failed(self, error: Error) -> None:
-        # A refusal at a quota gets no address banned, and ordinary subscriptions may still get a place.
-        if error.code != QUOTA_EXCEEDED:
-            self._login_failed(error)
 
     def _session_failed(self, error: Error) -> None:
         self._routes = None

@@ -6,7 +6,6 @@ from unittest import mock
 
 import foxmq
 import foxmq.aio
-from foxmq._session import SessionInbox
 from harness import BRIEF, PATIENCE, Case, node, until
 
 WINDOW = 64  # the node sends a member this many unacknowledged messages
@@ -57,7 +56,7 @@ class Share(Case):
         self.proxy.refusing = True
         self.proxy.reset()
         self.expect(heir, *self.numbered(2, BACKLOG))
-        until(lambda: not member._async._inbox._link.connection)
+        until(lambda: not member._async._inbox.link.connection)
         self.assertRaises(foxmq.Timeout, member.next, BRIEF)
 
     def test_the_only_member_keeps_its_backlog_through_a_reconnect(self):
@@ -124,7 +123,7 @@ class Share(Case):
         member = client.subscribe(group)
         self.proxy.refusing = True
         self.proxy.reset()
-        until(lambda: not member._async._inbox._link.connection)
+        until(lambda: not member._async._inbox.link.connection)
         client.close()
 
     def test_a_successor_first_gets_what_has_waited_for_a_dead_member(self):
@@ -143,13 +142,13 @@ class Share(Case):
         restarted = self.connect(client_id=self.name)
         with mock.patch("foxmq._member.MemberRoutes._subscribe"):
             self.assertRaises(foxmq.Timeout, restarted.subscribe, self.group, timeout=BRIEF)
-        until(lambda: all(link.has_ended for link in restarted._async._session._members.values()))
+        until(lambda: all(member.link.has_ended for member in restarted._async._session._members.values()))
         self.expect(restarted.subscribe(self.group), *self.numbered(1))
 
     def test_a_restarted_program_has_the_same_id_in_its_group(self):
         def member_ids():
             with self.connect(client_id=self.name) as client:
-                return [client.subscribe(self.group)._async._inbox._link.options.client_id for _ in range(2)]
+                return [client.subscribe(self.group)._async._inbox.link.options.client_id for _ in range(2)]
 
         first = member_ids()
         self.assertEqual(len(set(first)), 2)
@@ -162,6 +161,7 @@ class AtAQuota(Case):
     def setUp(self):
         super().setUp()
         self.group = f"$share/group/{self.a}"
+        self.name = self.name.lstrip("-")  # or commands would take it for a flag
         password = node().administer("user", "add", "--cluster", self.name, "--generate-secret").strip()
         node().administer("user", "permit", "--cluster", self.name, "--superuser")
         node().administer("quota", "set", self.name, "--connections=2")
@@ -182,16 +182,37 @@ class AtAQuota(Case):
         self.assertEqual(jobs.get(timeout=PATIENCE).text, "job")
         self.expect(member, *messages[2:])
 
-    def test_a_member_makes_room_for_another_program(self):
+    def test_a_member_makes_no_room_for_another_program(self):
         member = self.limited.subscribe(self.group)
-        self.connect(**self.login).publish(self.a, "x")
-        self.expect(member, (self.a, "x"))
+        self.other.publish(self.a, "unread")
+        self.assertRaises(foxmq.Timeout, self.connect, timeout=BRIEF, **self.login)
 
-    def test_other_subscriptions_get_their_session_after_a_member_was_refused(self):
-        members = [self.limited.subscribe(f"{self.group}/{n}") for n in range(2)]
+        successor = self.other.subscribe(self.group)
+        member.close()
+        self.expect(successor, (self.a, "unread"))
+
+    def test_a_worker_moves_only_one_member(self):
+        node().administer("quota", "set", self.name, "--connections=3")
+        members = [self.limited.subscribe(self.group) for _ in range(2)]
+        node().administer("quota", "set", self.name, "--connections=1")
+
+        self.assertRaises(foxmq.Timeout, self.limited.work, self.name, print, filter=self.b, timeout=2)
+        self.assertTrue(members[0]._async._inbox.has_session)
+
+    def test_a_member_that_is_moving_ends_with_its_client(self):
+        member = self.limited.subscribe(self.group)
+        client = self.limited._async
+
+        def move_and_end():
+            client._session.make_room()
+            client._loop.end(foxmq.Closed("the client is closed"))
+
+        client._loop.post(move_and_end)
+        self.assertRaises(foxmq.Closed, member.next, timeout=PATIENCE)
+
+    def test_a_member_keeps_its_session_beside_an_ordinary_subscription(self):
+        member = self.limited.subscribe(self.group)
         plain = self.limited.subscribe(self.b)
-        self.assertIsInstance(plain._async._inbox, SessionInbox)
-
-        for n, member in enumerate(members):
-            self.other.publish(f"{self.a}/{n}", "x")
-            self.expect(member, (f"{self.a}/{n}", "x"))
+        self.other.publish(self.b, "x")
+        self.expect(plain, (self.b, "x"))
+        self.assertTrue(member._async._inbox.has_session)

@@ -60,9 +60,6 @@ type User struct {
 	open    int            // connections, with a limited rate also those that ended within burst; guarded by Users.mu
 	clients map[string]int // connections by client id, if the user has a name; guarded by Users.mu
 
-	yielding  map[uint64]Entrant // the connections that yield, by number; guarded by Users.mu
-	displaced map[string]bool    // the client ids that have yielded, and no longer count; guarded by Users.mu
-
 	granted Limits // the limits that the last login has set; guarded by Users.mu
 	limits  atomic.Pointer[Limits]
 	mu      sync.Mutex
@@ -130,119 +127,40 @@ func NewUsers(ledger *Ledger, limitsOf func(user string, granted Limits) *Limits
 	return &Users{ledger: ledger, limitsOf: limitsOf, byUser: map[account.Holder]*User{}}
 }
 
-// Entrant is a connection that asks to be counted.
-type Entrant struct {
-	User    account.Holder
-	Shown   string // the user's name as operators may see it
-	Client  string
-	Number  uint64 // of the connection
-	Granted Limits
-	Yield   func() // if set, it closes the connection when another one of the user needs its place
-}
-
-// Enter counts a connection, unless its user has too many.
-func (us *Users) Enter(e Entrant) (*User, bool) {
-	u, displaced := us.enter(e)
-	for _, other := range displaced {
-		other.Yield()
-	}
-	return u, u != nil
-}
-
-// enter returns nil if there is no room, and the connections that have to make room.
-func (us *Users) enter(e Entrant) (u *User, displaced []Entrant) {
+// Enter counts a connection, unless its user has too many. The argument shown is the user's name as
+// operators may see it.
+func (us *Users) Enter(user account.Holder, shown, client string, granted Limits) (*User, bool) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
-	u = us.byUser[e.User]
+	u := us.byUser[user]
 	if u == nil {
 		u = &User{
-			user:    e.User,
-			Account: Account{ledger: us.ledger, Holder: account.Holder{Kind: e.User.Kind, Name: e.Shown}},
+			user:    user,
+			Account: Account{ledger: us.ledger, Holder: account.Holder{Kind: user.Kind, Name: shown}},
 			clients: map[string]int{},
 		}
 	}
-	u.granted = e.Granted
-	u.limits.Store(us.limitsOf(e.User.Name, e.Granted))
-
-	excess := u.excessWith(e.Client)
-	if excess > 0 && e.Yield == nil {
-		displaced = u.displace(excess)
+	u.granted = granted
+	u.limits.Store(us.limitsOf(user.Name, granted))
+	if most := u.limits.Load().Connections; most > 0 && u.clients[client] == 0 && len(u.clients) >= most {
+		return nil, false
 	}
-	if len(displaced) < excess {
-		return nil, nil
-	}
-
 	u.open++
-	if e.User.Name != "" {
-		u.add(e)
+	if user.Name != "" {
+		u.clients[client]++
 	}
-	us.byUser[e.User] = u
-	return u, displaced
-}
-
-// excessWith returns by how much a connection with the client id would exceed the limit, or 0. The
-// caller holds Users.mu.
-func (u *User) excessWith(client string) int {
-	most := u.limits.Load().Connections
-	isCounted := u.clients[client] > 0 && !u.displaced[client]
-	if most == 0 || isCounted {
-		return 0
-	}
-	return max(0, len(u.clients)-len(u.displaced)+1-most)
-}
-
-// add counts a connection of a user with a name. The caller holds Users.mu.
-func (u *User) add(e Entrant) {
-	u.clients[e.Client]++
-	delete(u.displaced, e.Client)
-	if e.Yield == nil {
-		return
-	}
-
-	if u.yielding == nil {
-		u.yielding = map[uint64]Entrant{}
-		u.displaced = map[string]bool{}
-	}
-	u.yielding[e.Number] = e
-}
-
-// displace stops counting n connections that yield, and returns them. If there are fewer, all stay. So
-// does a client id with two connections, since the other one would go on uncounted. The caller holds
-// Users.mu.
-func (u *User) displace(n int) (chosen []Entrant) {
-	if len(u.yielding) < n {
-		return nil
-	}
-
-	for _, e := range u.yielding {
-		if u.clients[e.Client] == 1 {
-			chosen = append(chosen, e)
-		}
-		if len(chosen) == n {
-			break
-		}
-	}
-	if len(chosen) < n {
-		return nil
-	}
-
-	for _, e := range chosen {
-		delete(u.yielding, e.Number)
-		u.displaced[e.Client] = true
-	}
-	return chosen
+	us.byUser[user] = u
+	return u, true
 }
 
 // Leave stops counting a connection that Enter has counted. The clock is that of User.Overdraw.
-func (us *Users) Leave(u *User, client string, number uint64, clock func() int64) {
+func (us *Users) Leave(u *User, client string, clock func() int64) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
-	delete(u.yielding, number)
 	if u.clients[client] > 1 {
 		u.clients[client]--
 	} else {
 		delete(u.clients, client)
-		delete(u.displaced, client)
 	}
 	if u.LimitsRate() { // the rate must outlast the connection, or each reconnect would allow another burst
 		us.uncountLater(u, clock)

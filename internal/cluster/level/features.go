@@ -202,5 +202,5 @@ const CleanBridges = Reloads
 const (
 	ShortIsolation = Upgrades // a blamed job runs alone only for its last attempt, and only for a while
 	TrackedValues  = Upgrades // a bridge recognizes retained messages that it has delivered without the flag
-	Yields         = Upgrades // a connection can leave its groups' messages, and its place in a quota, to others
+	Yields         = Upgrades // a disconnected session can leave its groups' messages to other members
 )

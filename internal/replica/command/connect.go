@@ -48,37 +48,9 @@ type Connect struct {
 	// ID, and below level.LateConnects.
 	Mark *Mark
 
-	Yields Yields // only from level.Yields on
-}
-
-// Yields has the flags for what a connection leaves to others.
-type Yields uint8
-
-// The flags of Yields.
-const (
-	// YieldsMessages: while the session is disconnected, the connected members of its shared
-	// subscriptions take its deliveries at QoS 1.
-	YieldsMessages Yields = 1 << iota
-	// YieldsConnection: the connection ends if its user's quota has no room for one without this flag.
-	YieldsConnection
-	yieldEnd
-)
-
-// AppendTo appends nothing if there is no flag.
-func (y Yields) AppendTo(dst []byte) []byte {
-	if y == 0 {
-		return dst
-	}
-	return append(dst, byte(y))
-}
-
-// Yields reads the flags, of which one must be set.
-func (d *Decoder) Yields() Yields {
-	d.Require(level.Yields)
-
-	y := Yields(d.Flags(byte(yieldEnd)))
-	d.Check(y != 0, "a connection yields nothing")
-	return y
+	// Yields says that while the session is disconnected, the connected members of its shared
+	// subscriptions take its deliveries at QoS 1. It is false below level.Yields.
+	Yields bool
 }
 
 // BarredBy reports whether the CONNECT must be refused because its client ID is in use by a session
@@ -147,7 +119,7 @@ func (c *Connect) Append(dst []byte) []byte {
 		codec.Bit(c.Mark != nil, connectMark) |
 		codec.Bit(c.WillCheck != nil, connectWillCheck) |
 		codec.Bit(c.WillRules != nil, connectWillRules) |
-		codec.Bit(c.Yields != 0, connectYields)
+		codec.Bit(c.Yields, connectYields)
 
 	dst = c.WillInstructions.AppendPrefix(dst)
 	dst = appendHead(dst, kindConnect, c.Connection)
@@ -158,7 +130,6 @@ func (c *Connect) Append(dst []byte) []byte {
 	dst = c.Mark.append(dst)
 	dst = c.WillCheck.AppendTo(dst)
 	dst = c.WillRules.append(dst)
-	dst = c.Yields.AppendTo(dst)
 	if c.Will == nil {
 		return dst
 	}
@@ -188,7 +159,8 @@ func (d *Decoder) connect() *Connect {
 		c.WillRules = d.rulesVersion()
 	}
 	if flags&connectYields != 0 {
-		c.Yields = d.Yields()
+		d.Require(level.Yields)
+		c.Yields = true
 	}
 
 	if flags&connectWill != 0 {

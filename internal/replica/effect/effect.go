@@ -92,9 +92,6 @@ type Effect struct {
 	// Forbidden says of a Dismissed that new rules of trust.toml have ended the connection. Its node
 	// closes it with 0x87. It is no part of the digest.
 	Forbidden bool
-	// Displaced says of a Dismissed that the connection has yielded to another of its user. Its node
-	// closes it with 0x97. It is no part of the digest.
-	Displaced bool
 
 	Number   uint32       // if Message is set, the number of Deliver effects before this one in the Result
 	Conn     command.Conn // the connection concerned; for Deliver, the publisher's connection, which may have ended
