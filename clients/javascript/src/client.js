@@ -1,4 +1,5 @@
 // The client puts the parts together. Its calls are described in index.d.ts.
+const { setTimeout: sleep } = require('node:timers/promises')
 const check = require('./check')
 const { Claims } = require('./claims')
 const { QUOTA_EXCEEDED, hasCode, wrap } = require('./errors')
@@ -24,6 +25,8 @@ const { Writer } = require('./writer')
  */
 
 const CLOSE_TIMEOUT = 5000
+const MAX_WAIT_FOR_ROOM = 5000
+const LOOK_FOR_ROOM_EVERY = 100
 
 /** @type {typeof import('..').connect} */
 const connect = async (servers, options = {}) => {
@@ -137,7 +140,7 @@ class Client extends Writer {
     await subscription.open(subscription, options)
 
     // A quota may have been measured for a program whose shared subscriptions need no connection.
-    if (this.members.size > 0 && refusal?.reasonCode === QUOTA_EXCEEDED) this.feeds.warnings.warn(refusal.message)
+    if (shared && refusal?.reasonCode === QUOTA_EXCEEDED) this.feeds.warnings.warn(refusal.message)
     else if (refusal) this.link.report(refusal)
     return subscription
   }
@@ -224,13 +227,32 @@ class Client extends Writer {
     const worker = new Worker(settings, queue, handler, options, this.workerWarnings)
     this.workers.add(worker)
     worker.done.catch(ignore).then(() => this.workers.delete(worker))
-    await worker.start(options, () => this.makeRoom())
+    this.makeRoomFor(worker.link, options.timeout ?? settings.timeout)
+    await worker.start(options)
     return worker
   }
 
-  /** Moves the latest shared subscription to the client's own connection, and reports whether there was one. */
-  makeRoom () {
-    const member = [...this.members.values()].reverse().find(({ subscription }) => subscription?.canMove)
+  /**
+   * Until all links are connected, sees to it that a quota leaves none out. After an outage, the new worker may be first.
+   * @param {Link} worker
+   * @param {number} timeout
+   */
+  async makeRoomFor (worker, timeout) {
+    // Making room costs a session, so a refusal gets time to pass. The rest of the timeout is for further attempts.
+    const patience = Math.min(timeout / 3, MAX_WAIT_FOR_ROOM)
+    for (;;) {
+      await sleep(LOOK_FOR_ROOM_EVERY, undefined, { ref: false })
+      const sides = [this.session, ...this.members.values()].flatMap((session) => session?.link ?? [])
+      const waiting = [worker, this.link, ...sides].filter((link) => !link.connection && !link.error)
+      if (waiting.length === 0 || worker.error) return
+      if (waiting.some((link) => link.hasLackedRoomFor(patience)) && this.moveAMember()) return
+    }
+  }
+
+  /** Moves a shared subscription to the client's own connection: one that is left out, or else the latest. */
+  moveAMember () {
+    const movable = [...this.members.values()].filter(({ subscription }) => subscription?.canMove)
+    const member = movable.find(({ link }) => !link.connection) ?? movable.pop()
     member?.subscription?.moveToClient()
     return member !== undefined
   }

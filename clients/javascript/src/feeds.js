@@ -19,7 +19,7 @@ const { Warnings } = require('./warnings')
  * @property {() => void} [live] asks for unordered messages too, and says that they come from now on
  * @property {boolean} [resyncs] it begins again if the node may have withheld messages, after a change of permissions
  * @property {boolean} [begun] it has had a snapshot
- * @property {boolean} [takesTurns] of all such listeners of a filter, only one gets each message
+ * @property {boolean} [takesTurns] of it and the other listeners of its filter, only one gets each message
  */
 
 const LIVE = { 'foxmq-order': '1', 'foxmq-sender': '1' }
@@ -60,6 +60,7 @@ class Feeds {
   listen (filter, listener) {
     const feed = this.byFilter.get(filter) ?? this.createFeed(filter)
     this.byFilter.set(filter, feed)
+    if (listener.takesTurns) feed.takesTurns = true
     feed.waiting.add(listener)
     feed.advance()
     return () => feed.remove(listener)
@@ -140,6 +141,7 @@ class Feed {
     this.joining = new Set()
     /** @type {Set<Listener>} */
     this.active = new Set()
+    this.takesTurns = false
 
     /** The node has sent a notice, and no request has followed it yet. */
     this.stale = false
@@ -278,13 +280,15 @@ class Feed {
   deliver (message) {
     if (isNotice(message.topic)) apply(this.notices, message)
 
-    let chosen
-    for (const listener of this.active) {
-      if (listener.takesTurns && chosen) continue
-      if (listener.takesTurns) chosen = listener
-      listener.receive(message)
-    }
-    if (chosen && this.active.delete(chosen)) this.active.add(chosen) // it goes to the back
+    if (this.takesTurns) this.takeTurn()?.receive(message)
+    else for (const listener of this.active) listener.receive(message)
+  }
+
+  /** Returns the first active listener, which goes to the back. */
+  takeTurn () {
+    const [first] = this.active
+    if (this.active.delete(first)) this.active.add(first)
+    return first
   }
 
   /** @param {number} index */

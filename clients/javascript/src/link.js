@@ -8,8 +8,7 @@ const { Call, Deferred, ignore, onAbort, startTimeout } = require('./waiting')
 
 /**
  * @typedef {import('./servers').Target} Target
- * @typedef {import('./connection').Observer &
- *   { unreachable?: (latest: FoxMQError) => void, closed?: (error: FoxMQError) => void }} Observer
+ * @typedef {import('./connection').Observer & { unreachable?: () => void, closed?: (error: FoxMQError) => void }} Observer
  */
 
 const PASSWORD_TIMEOUT = 30000
@@ -53,6 +52,7 @@ class Link {
     this.sentPassword = undefined
     /** Since the latest connection. */
     this.failedAttempts = 0
+    this.atQuotaSince = Infinity
     this.unansweredConnects = 0
     this.wasConnected = false
     this.scouting = false
@@ -78,6 +78,14 @@ class Link {
   /** Whether each server has been tried in vain since the latest connection. */
   get isUnreachable () {
     return this.failedAttempts >= this.servers.count
+  }
+
+  /**
+   * Reports whether a quota has refused it so long ago, and no server has admitted it since.
+   * @param {number} time
+   */
+  hasLackedRoomFor (time) {
+    return this.isUnreachable && performance.now() - this.atQuotaSince >= time
   }
 
   start () {
@@ -120,7 +128,8 @@ class Link {
     else if (this.isFinal(error, wrongNode)) throw error
 
     if (!ready) this.failedAttempts++
-    if (this.isUnreachable) this.observers.forEach((observer) => observer.unreachable?.(error))
+    if (!ready && error.reasonCode === QUOTA_EXCEEDED) this.atQuotaSince = Math.min(this.atQuotaSince, performance.now())
+    if (this.isUnreachable) this.observers.forEach((observer) => observer.unreachable?.())
     return ready && performance.now() - began > MAX_PAUSE
   }
 
@@ -254,6 +263,7 @@ class Link {
     this.wasConnected = true
     this.failures.clear()
     this.failedAttempts = 0
+    this.atQuotaSince = Infinity
 
     // Only a login that has worked shares its pauses. A first one may be refused for its client ID alone.
     if (this.isSide) this.logins = this.settings.sideLogins

@@ -24,7 +24,7 @@ const SUCCESS = 0
 /** From this level on, nodes follow foxmq-yield. */
 const YIELD_LEVEL = 11
 
-const NO_ROOM = "the user's quota has no other connection for a worker"
+const NO_ROOM = "the user's quota has no other connection for a worker; raise it"
 
 /** Of the read messages. A node that fails cannot have lost more acknowledgements than it gets in a moment. */
 const REMEMBERED = 8192
@@ -161,6 +161,7 @@ class MemberSubscription extends SessionlessMemberSubscription {
     this.source = undefined
     this.recent = new Recent()
     this.takesTurns = true
+    this.isOpen = false
   }
 
   /**
@@ -169,6 +170,7 @@ class MemberSubscription extends SessionlessMemberSubscription {
    */
   async open (listener, options) {
     await super.open(listener, options)
+    this.isOpen = true
     this.member.link.endsSession = true
     this.link = this.member.clientFeeds.link // a read must outlast the member's link
     return this
@@ -204,29 +206,31 @@ class MemberSubscription extends SessionlessMemberSubscription {
   }
 
   get canMove () {
-    const isOpen = this.link !== this.member.link
-    return this.hasSession && isOpen && !this.ended && this.member.link.connection !== undefined
+    return this.hasSession && this.isOpen && !this.ended
   }
 
   /** Subscribes on the client's own connection, which then gets what waits in the session. */
   async moveToClient () {
     const { clientFeeds, link } = this.member
-    clientFeeds.warnings.warn(`the subscription to "${this.filter}" has given up its session, and will lose unread messages: ${NO_ROOM}`)
+    const loss = 'so it may miss messages at QoS 0 now, and its end loses unread messages'
+    clientFeeds.warnings.warn(`the subscription to "${this.filter}" has given up its session, ${loss}: ${NO_ROOM}`)
+
+    // The default for a gap is onError, which may end a program that only works at its quota.
+    if (this.onGap !== link.settings.onError) this.interrupt(link.errorAtServer('disconnected', NO_ROOM))
+
     this.member.byFilter.clear() // the subscription outlasts the link
     this.feeds = clientFeeds
 
     // If it disconnects first, no new message overtakes those in the session. But an older cluster passes them on only
     // when the session ends, and only if the group has another member by then.
-    if (link.connection && link.connection.level >= YIELD_LEVEL) {
+    const level = clientFeeds.link.connection?.level
+    if (level === undefined || level >= YIELD_LEVEL) {
       const observer = { closed: this.fail.bind(this) }
       clientFeeds.link.observers.add(observer)
       link.endsSession = false
       await this.disconnect()
       clientFeeds.link.observers.delete(observer)
       if (this.ended) return
-
-      // The default for a gap is onError, which may end a program that only works at its quota.
-      if (this.onGap !== link.settings.onError) this.interrupt(link.errorAtServer('disconnected', NO_ROOM))
     }
     this.cleanups.push(clientFeeds.listen(this.filter, this))
   }

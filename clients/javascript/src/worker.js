@@ -4,7 +4,7 @@ const { AsyncLocalStorage } = require('node:async_hooks')
 const { setTimeout: sleep } = require('node:timers/promises')
 const check = require('./check')
 const { PROBE_FILTER, subscriptionIds, userProperty } = require('./codec')
-const { FAILURE, INVALID_FILTER, QUOTA_EXCEEDED, hasCode, wrap } = require('./errors')
+const { FAILURE, INVALID_FILTER, hasCode, wrap } = require('./errors')
 const { Fifo } = require('./fifo')
 const { Link } = require('./link')
 const { Message } = require('./message')
@@ -69,8 +69,6 @@ class Worker {
     /** @type {Set<string>} the ended jobs that the cluster may still keep for this worker */
     this.unconfirmed = new Set()
 
-    /** @type {(() => boolean) | undefined} until it has succeeded; see start */
-    this.makeRoom = undefined
     this.hasJoined = false
     this.subscribed = false
     /** The cluster keeps the worker's jobs if its node fails. */
@@ -93,12 +91,8 @@ class Worker {
     this.link.observers.add(this)
   }
 
-  /**
-   * @param {import('..').WaitOptions} options
-   * @param {() => boolean} makeRoom frees one of the client's connections, and reports whether there was one
-   */
-  async start (options, makeRoom) {
-    this.makeRoom = makeRoom
+  /** @param {import('..').WaitOptions} options */
+  async start (options) {
     try {
       await this.link.call(`join the queue "${this.queue}"`, options, (call) => {
         this.link.start()
@@ -200,10 +194,7 @@ class Worker {
     this.giveUpIfUnreachable()
   }
 
-  /** @param {FoxMQError} latest */
-  unreachable (latest) {
-    const lacksRoom = latest.reasonCode === QUOTA_EXCEEDED && !this.hasJoined
-    if (lacksRoom && this.makeRoom?.()) this.makeRoom = undefined
+  unreachable () {
     this.giveUpIfUnreachable()
   }
 

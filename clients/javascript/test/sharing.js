@@ -189,13 +189,58 @@ it('takes turns after two members have made room, while their reads wait', async
   assert.deepEqual(errors, [])
 })
 
+it('keeps a session if the refusal of a worker passes', async (t) => {
+  const options = atAQuota('passing', [])
+  node.command('quota', 'set', 'passing', '--connections=3', `--admin-addr=${node.admin}`)
+  const [client, visitor] = [await node.connect(t, options), await node.connect(t, options)]
+  const member = await client.subscribe('$share/group/passing')
+
+  const began = performance.now()
+  const working = client.work('passing', () => {}, { filter: 'passing/jobs', timeout: Infinity })
+  await until(() => [...client.workers][0].link.isUnreachable)
+  await visitor.close()
+  await working
+  assert.ok(member.hasSession || performance.now() - began >= 5000) // on a very slow machine, it was time to make room
+})
+
+it('goes on if a worker takes its place in an outage', async (t) => {
+  collectWarnings(t)
+  const client = await node.connect(t, atAQuota('outage', []))
+  const member = await client.subscribe('$share/group/outage')
+  const { link } = member.member
+  const down = link.errorAtServer('disconnected', 'the node is down')
+
+  link.dial = async () => down
+  link.connection.disconnect(down, false, false)
+  await link.socketsClosed()
+  await client.publish('outage', 'waits')
+  await client.work('outage', () => {}, { filter: 'outage/jobs' })
+  delete link.dial
+
+  assert.deepEqual(await texts(member, 1), ['waits'])
+})
+
+it('takes turns with a member that never had a session', async (t) => {
+  collectWarnings(t)
+  const client = await node.connect(t)
+  const filter = '$share/group/mixed-turns'
+  const members = [await client.subscribe(filter), await client.subscribe(filter, { session: false })]
+
+  client.moveAMember()
+  await until(() => client.feeds.byFilter.get(filter)?.active.size === 2)
+  for (const text of range(4)) await client.publish('mixed-turns', text)
+
+  const got = await Promise.all(members.map((member) => texts(member, 2)))
+  assert.deepEqual(got.flat().sort(), range(4))
+})
+
 it('ends a member that is moving with its client', async (t) => {
   collectWarnings(t)
   const client = await node.connect(t)
   const member = await client.subscribe('$share/group/moving')
   const read = member.next()
 
-  client.makeRoom()
+  client.moveAMember()
   client.link.close(client.link.errorAtServer('closed', 'the client is closed'))
   assert.equal((await read).done, true)
 })

@@ -235,7 +235,8 @@ class AsyncClient(AsyncWriter, Handle):
 
         async def start() -> None:
             self._workers = {jobs, *(other for other in self._workers if not other.stopped.is_set())}
-            await jobs.start(self._session.make_room)
+            self._loop.spawn(self._session.make_room_for(jobs.link, self._loop.seconds(timeout)))
+            await jobs.start()
 
         await self._loop.call(f"join the queue {queue!r:.100}", timeout, start, lambda _: jobs.abort())
         self._loop.post(jobs.begin)

@@ -7,6 +7,7 @@ import concurrent.futures
 import dataclasses
 import functools
 import logging
+import math
 import random
 import secrets
 import socket
@@ -56,8 +57,8 @@ class Part:
     def disconnected(self) -> None:
         """The connection has ended, and with it its requests and subscriptions."""
 
-    def unreachable(self, error: Error) -> None:
-        """Each server has been tried in vain since then. The error is that of the latest attempt."""
+    def unreachable(self) -> None:
+        """Each server has been tried in vain since then."""
 
     def ended(self, error: Error) -> None:
         """No further connection will follow."""
@@ -81,6 +82,7 @@ class Link:
         self._on_failure = on_failure
         self._was_connected = False
         self._failed_attempts = 0  # since the latest connection
+        self._at_quota_since = math.inf  # likewise
         self._stopped = False
         self._unanswered = 0  # CONNECTs that were given up, and that a node may still order
         self._abandoned: set[Connection] = set()
@@ -89,6 +91,10 @@ class Link:
     def is_unreachable(self) -> bool:
         """Whether each server has been tried in vain since the latest connection."""
         return self._failed_attempts >= len(self._servers)
+
+    def has_lacked_room_for(self, seconds: float) -> bool:
+        """Report whether a quota has refused it so long ago, and no server has admitted it since."""
+        return self.is_unreachable and now() - self._at_quota_since >= seconds
 
     def begin(self) -> None:
         """Connect in the background. The parts hear of the outcome."""
@@ -247,9 +253,11 @@ class Link:
 
     def _count_failure(self, error: Error) -> None:
         self._failed_attempts += 1
+        if error.code == packets.QUOTA_EXCEEDED:
+            self._at_quota_since = min(self._at_quota_since, now())
         if self.is_unreachable:
             for part in self.parts:
-                part.unreachable(error)
+                part.unreachable()
 
     def _first_login_failed(self, error: Error) -> None:
         if self.options.session_expiry and error.code == packets.QUOTA_EXCEEDED:
@@ -367,6 +375,7 @@ class Link:
         self._server = server
         self._was_connected = True
         self._failed_attempts = 0
+        self._at_quota_since = math.inf
         for part in self.parts:
             part.connected(connection)
         settle(self._ready, None)

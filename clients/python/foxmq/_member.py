@@ -23,7 +23,7 @@ from ._subscription import GAP, Moment, SubscriptionInbox, moment_of
 
 YIELD_LEVEL = 11  # from here on, nodes follow foxmq-yield
 REMEMBERED = 8192  # read messages; a node that fails cannot have lost more acknowledgements than it gets in a moment
-NO_ROOM = "the user's quota has no other connection for a worker"
+NO_ROOM = "the user's quota has no other connection for a worker; raise it"
 
 
 class Delivery(NamedTuple):
@@ -143,18 +143,18 @@ class MemberInbox(SessionlessMemberInbox):
 
     @property
     def can_move(self) -> bool:
-        return self.has_session and self._is_open and not self.error and self.link.connection is not None
+        return self.has_session and self._is_open and not self.error
 
     def move_to(self, client_routes: Routes) -> None:
         """Subscribe on the client's own connection, which then gets what waits in the session."""
-        log.warning("the subscription to %s has given up its session, and will lose unread messages: %s", self.filter, NO_ROOM)
+        log.warning("the subscription to %s has given up its session, so its end loses unread messages: %s", self.filter, NO_ROOM)
         self.has_session = False
         self._own_routes.release()
         self._routes = client_routes
 
         # If it disconnects first, no new message overtakes those in the session. But an older cluster passes them on only
         # when the session ends, and only if the group has another member by then.
-        if self.link.level < YIELD_LEVEL:
+        if self.link.level < YIELD_LEVEL and client_routes.link.connection:
             self._subscribe_again()
         else:
             self.link.ends_session = False

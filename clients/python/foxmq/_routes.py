@@ -124,6 +124,10 @@ class Routes(Part):
         self._notified_on: Connection | None = None  # the latest connection that has brought a notice
 
     @property
+    def link(self) -> Link:
+        return self._link
+
+    @property
     def stalled(self) -> bool:
         """Whether the node has no quorum, so that changes may be late. Any thread may read it."""
         connection = self._link.connection

@@ -5,6 +5,7 @@ On the client's own connection, a session would also store each read, and a back
 
 from __future__ import annotations
 
+import asyncio
 import dataclasses
 import hashlib
 import itertools
@@ -23,6 +24,8 @@ from ._subscription import Moment, SubscriptionInbox, moment_of
 
 EXPIRY = 120  # seconds; the session of a program that has crashed collects messages for as long
 RETRY_AFTER = 10  # seconds after a refusal; a login for each subscription could get the address banned
+MAX_WAIT_FOR_ROOM = 5  # seconds
+LOOK_FOR_ROOM_EVERY = 0.1
 SECONDARY_LEVEL = 9  # from here on, all nodes know foxmq-secondary
 
 
@@ -169,13 +172,29 @@ class Session:
             log.warning("the subscription to %s has no session, and will %s: %s", filter, loss, refusal)
         return inbox
 
-    def make_room(self) -> bool:
-        """Move the latest shared subscription to the client's own connection, and report whether there was one."""
-        for member in reversed(self._members.values()):
-            if member.can_move:
-                member.move_to(self._client_routes)
-                return True
-        return False
+    async def make_room_for(self, worker: Link, timeout: float) -> None:
+        """Until all links are connected, see to it that a quota leaves none out. After an outage, the new worker may be first."""
+        # Making room costs a session, so a refusal gets time to pass. The rest of the time-out is for further attempts.
+        patience = min(timeout / 3, MAX_WAIT_FOR_ROOM)
+        while True:
+            await asyncio.sleep(LOOK_FOR_ROOM_EVERY)
+            waiting = [link for link in [worker, *self._links()] if not link.connection and not link.has_ended]
+            if not waiting or worker.has_ended:
+                return
+            if any(link.has_lacked_room_for(patience) for link in waiting) and self._move_a_member():
+                return
+
+    def _links(self) -> list[Link]:
+        ordinary = [self._routes.link] if self._routes else []
+        return [self._client, *ordinary, *(member.link for member in self._members.values())]
+
+    def _move_a_member(self) -> bool:
+        """Move a shared subscription to the client's own connection: one that is left out, or else the latest."""
+        movable = [member for member in self._members.values() if member.can_move]
+        movable.sort(key=lambda member: not member.link.connection)
+        if movable:
+            movable[-1].move_to(self._client_routes)
+        return bool(movable)
 
     def _inbox_in_session(self, filter: str) -> SubscriptionInbox:
         if filter.startswith(SHARED):

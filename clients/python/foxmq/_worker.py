@@ -104,7 +104,6 @@ class Jobs(Part):
         self._given_settings = settings
         self._settings = {"prefetch": max(self._concurrency, DEFAULT_PREFETCH), **settings}
 
-        self._has_made_room = False
         self._begun = False
         self._stopping = False
         self._was_online_in_stop = False  # it has had a connection since it was told to stop
@@ -116,9 +115,11 @@ class Jobs(Part):
         self._finished: OrderedDict[Hashable, None] = OrderedDict()
         self._unconfirmed: set[Hashable] = set()  # ended jobs that the cluster may still keep for this worker
 
-    async def start(self, make_room: Callable[[], bool]) -> None:
-        """Join the queue. At a quota, make_room frees one of the client's connections, and reports whether there was one."""
-        self._make_room = make_room
+    @property
+    def link(self) -> Link:
+        return self._link
+
+    async def start(self) -> None:
         self._joined: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         try:
             await self._connect()
@@ -183,10 +184,7 @@ class Jobs(Part):
         delay = KEPT_SECONDS if self._keeps_jobs else 0
         asyncio.get_running_loop().call_later(delay, self._signal_returned, lambda connection: connection in lost)
 
-    def unreachable(self, error: Error) -> None:
-        lacks_room = error.code == packets.QUOTA_EXCEEDED and not self._joined.done()
-        if lacks_room and not self._has_made_room:
-            self._has_made_room = self._make_room()
+    def unreachable(self) -> None:
         self._give_up_if_unreachable()
 
     def ended(self, error: Error) -> None:

@@ -1,6 +1,7 @@
 """Shared subscriptions."""
 
 import asyncio
+import concurrent.futures
 import queue
 from unittest import mock
 
@@ -191,20 +192,46 @@ class AtAQuota(Case):
         member.close()
         self.expect(successor, (self.a, "unread"))
 
+    def test_a_member_keeps_its_session_if_the_refusal_passes(self):
+        node().administer("quota", "set", self.name, "--connections=3")
+        member = self.limited.subscribe(self.group)
+        visitor = self.connect(**self.login)
+
+        with mock.patch("foxmq._session.MAX_WAIT_FOR_ROOM", PATIENCE), concurrent.futures.ThreadPoolExecutor() as pool:
+            worker = pool.submit(self.limited.work, self.name, print, filter=self.b, timeout=10 * PATIENCE)
+            until(lambda: any(jobs._link.is_unreachable for jobs in self.limited._async._workers))
+            visitor.close()
+            worker.result()
+        self.assertTrue(member._async._inbox.has_session)
+
+    def test_a_member_goes_on_if_a_worker_takes_its_place_in_an_outage(self):
+        member = self.limited.subscribe(self.group)
+        link = member._async._inbox.link
+
+        async def outage(*_):
+            raise foxmq.Error("the node is down")
+
+        with mock.patch.object(link, "_dial", outage):
+            self.limited._async._loop.post(link.connection.close)
+            until(lambda: link.is_unreachable)
+            self.other.publish(self.a, "waits")
+            self.limited.work(self.name, print, filter=self.b)
+        self.expect(member, (self.a, "waits"))
+
     def test_a_worker_moves_only_one_member(self):
         node().administer("quota", "set", self.name, "--connections=3")
         members = [self.limited.subscribe(self.group) for _ in range(2)]
         node().administer("quota", "set", self.name, "--connections=1")
 
         self.assertRaises(foxmq.Timeout, self.limited.work, self.name, print, filter=self.b, timeout=2)
-        self.assertTrue(members[0]._async._inbox.has_session)
+        self.assertEqual([member._async._inbox.has_session for member in members], [True, False])
 
     def test_a_member_that_is_moving_ends_with_its_client(self):
         member = self.limited.subscribe(self.group)
         client = self.limited._async
 
         def move_and_end():
-            client._session.make_room()
+            client._session._move_a_member()
             client._loop.end(foxmq.Closed("the client is closed"))
 
         client._loop.post(move_and_end)
