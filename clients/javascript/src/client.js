@@ -239,22 +239,31 @@ class Client extends Writer {
    */
   async makeRoomFor (worker, timeout) {
     // Making room costs a session, so a refusal gets time to pass. The rest of the timeout is for further attempts.
-    const patience = Math.min(timeout / 3, MAX_WAIT_FOR_ROOM)
+    const patience = Math.min(timeout / 10, MAX_WAIT_FOR_ROOM)
     for (;;) {
       await sleep(LOOK_FOR_ROOM_EVERY, undefined, { ref: false })
-      const sides = [this.session, ...this.members.values()].flatMap((session) => session?.link ?? [])
-      const waiting = [worker, this.link, ...sides].filter((link) => !link.connection && !link.error)
+      const waiting = this.links().filter((link) => !link.connection && !link.error)
       if (waiting.length === 0 || worker.error) return
-      if (waiting.some((link) => link.hasLackedRoomFor(patience)) && this.moveAMember()) return
+      if (waiting.some((link) => link.hasLackedRoomFor(patience)) && this.freeAPlace()) return
     }
   }
 
-  /** Moves a shared subscription to the client's own connection: one that is left out, or else the latest. */
-  moveAMember () {
+  links () {
+    const sides = [this.session, ...this.workers, ...this.members.values()]
+    return [this.link, ...sides.flatMap((side) => side?.link ?? [])]
+  }
+
+  /** Moves a shared subscription to the client's own connection, and reports whether it had a connection. */
+  freeAPlace () {
     const movable = [...this.members.values()].filter(({ subscription }) => subscription?.canMove)
     const member = movable.find(({ link }) => !link.connection) ?? movable.pop()
-    member?.subscription?.moveToClient()
-    return member !== undefined
+    if (!member) return false
+
+    for (const link of this.links()) link.quotaRefusals = undefined // they say nothing about the room after the move
+
+    const hadConnection = member.link.connection !== undefined
+    member.subscription?.moveToClient()
+    return hadConnection
   }
 
   /** @param {WaitOptions} options */

@@ -52,7 +52,8 @@ class Link {
     this.sentPassword = undefined
     /** Since the latest connection. */
     this.failedAttempts = 0
-    this.atQuotaSince = Infinity
+    /** @type {{ first: number, latest: number } | undefined} likewise */
+    this.quotaRefusals = undefined
     this.unansweredConnects = 0
     this.wasConnected = false
     this.scouting = false
@@ -81,11 +82,17 @@ class Link {
   }
 
   /**
-   * Reports whether a quota has refused it so long ago, and no server has admitted it since.
+   * Reports whether a quota has kept refusing it for so long.
    * @param {number} time
    */
   hasLackedRoomFor (time) {
-    return this.isUnreachable && performance.now() - this.atQuotaSince >= time
+    const refusals = this.quotaRefusals
+    return this.isUnreachable && refusals !== undefined && refusals.latest - refusals.first >= time
+  }
+
+  noteQuotaRefusal () {
+    const latest = performance.now()
+    this.quotaRefusals = { first: this.quotaRefusals?.first ?? latest, latest }
   }
 
   start () {
@@ -128,7 +135,7 @@ class Link {
     else if (this.isFinal(error, wrongNode)) throw error
 
     if (!ready) this.failedAttempts++
-    if (!ready && error.reasonCode === QUOTA_EXCEEDED) this.atQuotaSince = Math.min(this.atQuotaSince, performance.now())
+    if (!ready && error.reasonCode === QUOTA_EXCEEDED) this.noteQuotaRefusal()
     if (this.isUnreachable) this.observers.forEach((observer) => observer.unreachable?.())
     return ready && performance.now() - began > MAX_PAUSE
   }
@@ -263,7 +270,7 @@ class Link {
     this.wasConnected = true
     this.failures.clear()
     this.failedAttempts = 0
-    this.atQuotaSince = Infinity
+    this.quotaRefusals = undefined
 
     // Only a login that has worked shares its pauses. A first one may be refused for its client ID alone.
     if (this.isSide) this.logins = this.settings.sideLogins

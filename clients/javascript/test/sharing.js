@@ -197,7 +197,7 @@ it('keeps a session if the refusal of a worker passes', async (t) => {
 
   const began = performance.now()
   const working = client.work('passing', () => {}, { filter: 'passing/jobs', timeout: Infinity })
-  await until(() => [...client.workers][0].link.isUnreachable)
+  await until(() => [...client.workers][0].link.hasLackedRoomFor(500))
   await visitor.close()
   await working
   assert.ok(member.hasSession || performance.now() - began >= 5000) // on a very slow machine, it was time to make room
@@ -226,7 +226,7 @@ it('takes turns with a member that never had a session', async (t) => {
   const filter = '$share/group/mixed-turns'
   const members = [await client.subscribe(filter), await client.subscribe(filter, { session: false })]
 
-  client.moveAMember()
+  client.freeAPlace()
   await until(() => client.feeds.byFilter.get(filter)?.active.size === 2)
   for (const text of range(4)) await client.publish('mixed-turns', text)
 
@@ -240,7 +240,7 @@ it('ends a member that is moving with its client', async (t) => {
   const member = await client.subscribe('$share/group/moving')
   const read = member.next()
 
-  client.moveAMember()
+  client.freeAPlace()
   client.link.close(client.link.errorAtServer('closed', 'the client is closed'))
   assert.equal((await read).done, true)
 })

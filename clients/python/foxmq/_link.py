@@ -7,7 +7,6 @@ import concurrent.futures
 import dataclasses
 import functools
 import logging
-import math
 import random
 import secrets
 import socket
@@ -73,6 +72,7 @@ class Link:
         self.level = 0  # of the cluster
         self.goodbye: tuple[int, Pairs] = (packets.SUCCESS, ())  # the code and the properties of DISCONNECT
         self.ends_session = True  # when it stops
+        self.quota_refusals: tuple[float, float] | None = None  # the times of the first and the latest, since a connection
 
         self._loop = loop
         self._servers = Servers(options.servers)
@@ -82,7 +82,6 @@ class Link:
         self._on_failure = on_failure
         self._was_connected = False
         self._failed_attempts = 0  # since the latest connection
-        self._at_quota_since = math.inf  # likewise
         self._stopped = False
         self._unanswered = 0  # CONNECTs that were given up, and that a node may still order
         self._abandoned: set[Connection] = set()
@@ -93,8 +92,11 @@ class Link:
         return self._failed_attempts >= len(self._servers)
 
     def has_lacked_room_for(self, seconds: float) -> bool:
-        """Report whether a quota has refused it so long ago, and no server has admitted it since."""
-        return self.is_unreachable and now() - self._at_quota_since >= seconds
+        """Report whether a quota has kept refusing it for so long."""
+        if not self.quota_refusals or not self.is_unreachable:
+            return False
+        first, latest = self.quota_refusals
+        return latest - first >= seconds
 
     def begin(self) -> None:
         """Connect in the background. The parts hear of the outcome."""
@@ -254,7 +256,8 @@ class Link:
     def _count_failure(self, error: Error) -> None:
         self._failed_attempts += 1
         if error.code == packets.QUOTA_EXCEEDED:
-            self._at_quota_since = min(self._at_quota_since, now())
+            first = self.quota_refusals[0] if self.quota_refusals else now()
+            self.quota_refusals = (first, now())
         if self.is_unreachable:
             for part in self.parts:
                 part.unreachable()
@@ -375,7 +378,7 @@ class Link:
         self._server = server
         self._was_connected = True
         self._failed_attempts = 0
-        self._at_quota_since = math.inf
+        self.quota_refusals = None
         for part in self.parts:
             part.connected(connection)
         settle(self._ready, None)

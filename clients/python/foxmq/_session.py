@@ -146,6 +146,7 @@ class Session:
         self._routes: Routes | None = None
         self._latest: Link | None = None
         self._members: dict[str, MemberInbox] = {}  # by the end of their client IDs
+        self._workers: list[Link] = []
         self._failure: Error | None = None  # of the latest login
         self._failed_at = 0.0
 
@@ -175,26 +176,33 @@ class Session:
     async def make_room_for(self, worker: Link, timeout: float) -> None:
         """Until all links are connected, see to it that a quota leaves none out. After an outage, the new worker may be first."""
         # Making room costs a session, so a refusal gets time to pass. The rest of the time-out is for further attempts.
-        patience = min(timeout / 3, MAX_WAIT_FOR_ROOM)
+        patience = min(timeout / 10, MAX_WAIT_FOR_ROOM)
+        self._workers = [worker, *(link for link in self._workers if not link.has_ended)]
         while True:
             await asyncio.sleep(LOOK_FOR_ROOM_EVERY)
-            waiting = [link for link in [worker, *self._links()] if not link.connection and not link.has_ended]
+            waiting = [link for link in self._links() if not link.connection and not link.has_ended]
             if not waiting or worker.has_ended:
                 return
-            if any(link.has_lacked_room_for(patience) for link in waiting) and self._move_a_member():
+            if any(link.has_lacked_room_for(patience) for link in waiting) and self._free_a_place():
                 return
 
     def _links(self) -> list[Link]:
         ordinary = [self._routes.link] if self._routes else []
-        return [self._client, *ordinary, *(member.link for member in self._members.values())]
+        return [self._client, *ordinary, *self._workers, *(member.link for member in self._members.values())]
 
-    def _move_a_member(self) -> bool:
-        """Move a shared subscription to the client's own connection: one that is left out, or else the latest."""
+    def _free_a_place(self) -> bool:
+        """Move a shared subscription to the client's own connection, and report whether it had a connection."""
         movable = [member for member in self._members.values() if member.can_move]
-        movable.sort(key=lambda member: not member.link.connection)
-        if movable:
-            movable[-1].move_to(self._client_routes)
-        return bool(movable)
+        if not movable:
+            return False
+
+        for link in self._links():
+            link.quota_refusals = None  # they say nothing about the room after the move
+
+        member = next((each for each in movable if not each.link.connection), movable[-1])
+        had_connection = member.link.connection is not None
+        member.move_to(self._client_routes)
+        return had_connection
 
     def _inbox_in_session(self, filter: str) -> SubscriptionInbox:
         if filter.startswith(SHARED):

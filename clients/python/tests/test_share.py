@@ -199,7 +199,7 @@ class AtAQuota(Case):
 
         with mock.patch("foxmq._session.MAX_WAIT_FOR_ROOM", PATIENCE), concurrent.futures.ThreadPoolExecutor() as pool:
             worker = pool.submit(self.limited.work, self.name, print, filter=self.b, timeout=10 * PATIENCE)
-            until(lambda: any(jobs._link.is_unreachable for jobs in self.limited._async._workers))
+            until(lambda: any(jobs.link.has_lacked_room_for(0.5) for jobs in self.limited._async._workers))
             visitor.close()
             worker.result()
         self.assertTrue(member._async._inbox.has_session)
@@ -208,22 +208,37 @@ class AtAQuota(Case):
         member = self.limited.subscribe(self.group)
         link = member._async._inbox.link
 
-        async def outage(*_):
-            raise foxmq.Error("the node is down")
-
-        with mock.patch.object(link, "_dial", outage):
+        with mock.patch.object(link, "_dial", side_effect=foxmq.Error("the node is down")):
             self.limited._async._loop.post(link.connection.close)
             until(lambda: link.is_unreachable)
             self.other.publish(self.a, "waits")
             self.limited.work(self.name, print, filter=self.b)
         self.expect(member, (self.a, "waits"))
 
+    def test_an_earlier_worker_gets_room_if_a_new_one_takes_its_place(self):
+        node().administer("quota", "set", self.name, "--connections=3")
+        self.limited.subscribe(self.group)
+        jobs = queue.Queue()
+        link = self.limited.work(self.name, jobs.put, filter=self.b)._async._jobs.link
+
+        with mock.patch.object(link, "_dial", side_effect=foxmq.Error("the node is down")):
+            self.limited._async._loop.post(link.connection.close)
+            until(lambda: link.is_unreachable)
+            self.limited.work(f"{self.name}-2", print, filter=self.c)
+        self.other.publish(self.b, "job")
+        self.assertEqual(jobs.get(timeout=PATIENCE).text, "job")
+
     def test_a_worker_moves_only_one_member(self):
         node().administer("quota", "set", self.name, "--connections=3")
         members = [self.limited.subscribe(self.group) for _ in range(2)]
         node().administer("quota", "set", self.name, "--connections=1")
 
-        self.assertRaises(foxmq.Timeout, self.limited.work, self.name, print, filter=self.b, timeout=2)
+        with mock.patch("foxmq._session.MAX_WAIT_FOR_ROOM", 0.1), concurrent.futures.ThreadPoolExecutor() as pool:
+            worker = pool.submit(self.limited.work, self.name, print, filter=self.b)
+            until(lambda: not members[1]._async._inbox.has_session)
+            until(lambda: any(jobs.link.has_lacked_room_for(1) for jobs in self.limited._async._workers))
+            node().administer("quota", "set", self.name, "--connections=3")
+            worker.result()
         self.assertEqual([member._async._inbox.has_session for member in members], [True, False])
 
     def test_a_member_that_is_moving_ends_with_its_client(self):
@@ -231,7 +246,7 @@ class AtAQuota(Case):
         client = self.limited._async
 
         def move_and_end():
-            client._session._move_a_member()
+            client._session._free_a_place()
             client._loop.end(foxmq.Closed("the client is closed"))
 
         client._loop.post(move_and_end)
