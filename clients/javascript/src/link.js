@@ -90,9 +90,14 @@ class Link {
     return this.isUnreachable && refusals !== undefined && refusals.latest - refusals.first >= time
   }
 
-  noteQuotaRefusal () {
+  /** @param {FoxMQError} error */
+  trackQuota (error) {
+    /** @param {FoxMQError} failure */
+    const isQuota = (failure) => failure.reasonCode === QUOTA_EXCEEDED
+
     const latest = performance.now()
-    this.quotaRefusals = { first: this.quotaRefusals?.first ?? latest, latest }
+    if (isQuota(error)) this.quotaRefusals = { first: this.quotaRefusals?.first ?? latest, latest }
+    else if (![...this.failures.values()].some(isQuota)) this.quotaRefusals = undefined // an outage has come between
   }
 
   start () {
@@ -135,7 +140,7 @@ class Link {
     else if (this.isFinal(error, wrongNode)) throw error
 
     if (!ready) this.failedAttempts++
-    if (!ready && error.reasonCode === QUOTA_EXCEEDED) this.noteQuotaRefusal()
+    if (!ready) this.trackQuota(error)
     if (this.isUnreachable) this.observers.forEach((observer) => observer.unreachable?.())
     return ready && performance.now() - began > MAX_PAUSE
   }

@@ -258,6 +258,9 @@ class Link:
         if error.code == packets.QUOTA_EXCEEDED:
             first = self.quota_refusals[0] if self.quota_refusals else now()
             self.quota_refusals = (first, now())
+        elif not self._servers.any_has_failed_with(packets.QUOTA_EXCEEDED):
+            self.quota_refusals = None  # an outage has come between
+
         if self.is_unreachable:
             for part in self.parts:
                 part.unreachable()

@@ -146,6 +146,9 @@ class Servers:
     def all_have_failed(self) -> bool:
         return all(host.has_failed() for host in self._turns)
 
+    def any_has_failed_with(self, code: int) -> bool:
+        return any(error.code == code for host in self._turns for error in host.failures.values())
+
     def all_deny(self) -> bool:
         return all(host.denies() for host in self._turns)
 

@@ -220,6 +220,7 @@ class AtAQuota(Case):
         self.limited.subscribe(self.group)
         jobs = queue.Queue()
         link = self.limited.work(self.name, jobs.put, filter=self.b)._async._jobs.link
+        until(lambda: all(task.get_coro().__name__ != "make_room_for" for task in self.limited._async._loop._tasks.copy()))
 
         with mock.patch.object(link, "_dial", side_effect=foxmq.Error("the node is down")):
             self.limited._async._loop.post(link.connection.close)
@@ -227,6 +228,18 @@ class AtAQuota(Case):
             self.limited.work(f"{self.name}-2", print, filter=self.c)
         self.other.publish(self.b, "job")
         self.assertEqual(jobs.get(timeout=PATIENCE).text, "job")
+
+    def test_an_outage_does_not_count_as_time_without_room(self):
+        self.connect(**self.login)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            worker = pool.submit(self.limited.work, self.name, print, filter=self.b)
+            until(lambda: any(jobs.link.quota_refusals for jobs in self.limited._async._workers))
+            [jobs] = self.limited._async._workers
+
+            with mock.patch.object(jobs.link, "_dial", side_effect=foxmq.Error("the node is down")):
+                until(lambda: not jobs.link.has_lacked_room_for(0))
+                node().administer("quota", "set", self.name, "--connections=3")
+            worker.result()
 
     def test_a_worker_moves_only_one_member(self):
         node().administer("quota", "set", self.name, "--connections=3")
