@@ -135,7 +135,7 @@ var examples = map[string][]string{
 	"unordered set":  {"foxmq unordered set 'fleet/+/pose' 'board/#'", "foxmq unordered set"},
 
 	// Watch the cluster.
-	"health": {"foxmq health", "foxmq health /etc/foxmq --live"},
+	"health": {"foxmq health", "foxmq health /etc/foxmq --live", "foxmq health --spare --wait 10m"},
 	"status": {"foxmq status", "foxmq status 127.0.0.1:9883 127.0.0.1:9884 --watch"},
 	"clients": {
 		"foxmq clients",

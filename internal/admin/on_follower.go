@@ -11,7 +11,7 @@ var servedByFollowers = []string{
 	// It shows itself.
 	"GET /healthz", "GET /readyz", "GET /status", "GET /metrics", "GET /v1/whoami", "GET /v1/openapi.json",
 	"GET /v1/nodes", "GET /v1/history", "GET /v1/problems", "GET /v1/members", "GET /v1/graph",
-	"GET /v1/permissions", "GET /v1/may", "GET /v1/stream", "GET /v1/trust",
+	"GET /v1/permissions", "GET /v1/may", "GET /v1/stream", "GET /v1/trust", "GET /v1/spare",
 
 	// It configures, drains and traces itself.
 	"GET /v1/settings", "PATCH /v1/settings", "GET /v1/files",

@@ -47,10 +47,13 @@ type Filler struct {
 	do        func(func(*replica.Machine)) error
 	question  *rpc.Question[segmentRequest, segmentAnswer]
 	lend      *rpc.Question[loanRequest, loan]
+	holdings  *rpc.Question[holdingsRequest, Holdings]
 	source    int               // the member that is asked first, because it sent the last valid segment
 	limit     int               // how many bytes to ask for at a time
 	slowUntil map[int]time.Time // by member: until when the others are asked first
 	starved   time.Duration     // how long readers have waited for the link since the last fetch
+
+	backlogsNoted time.Time // when noteBacklogs last looked
 }
 
 // NewFiller returns the Filler of a store. The argument leavers returns the numbers under which the
@@ -66,6 +69,7 @@ func NewFiller(s *Store, members *rpc.Members, leavers func() []int, do func(fun
 		source: -1, limit: leastPart, slowUntil: map[int]time.Time{},
 		lend: rpc.DefineLong(members, "entries", s.lend).ForFollowers(),
 	}
+	f.holdings = f.defineHoldings()
 	s.filler.Store(f)
 	return f
 }
@@ -107,11 +111,16 @@ func (s *Store) Fetching(from uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for gap, above := range s.gaps {
-		if s.leavers != nil && gap.Last >= from && (!above.unavailable || !slices.Equal(s.sources(), s.tried)) {
+		if gap.Last >= from && s.mayGet(above) {
 			return true
 		}
 	}
 	return false
+}
+
+// mayGet reports whether the Filler has not given up the gap before a segment. The caller holds mu.
+func (s *Store) mayGet(above *segment) bool {
+	return s.leavers != nil && (!above.unavailable || !slices.Equal(s.sources(), s.tried))
 }
 
 // HandOver makes the segments on disk available without Resume. They may be of another stream, but
@@ -140,7 +149,7 @@ func (s *Store) awaits(leaver int, gap Range) bool {
 	return held > 0 && held <= gap.Last || slices.Contains(s.offers, leaver)
 }
 
-// nextGap returns the newest gap that is due to be fetched, the segment after the gap, and a
+// nextGap returns the most urgent gap that is due to be fetched, the segment after the gap, and a
 // snapshot of that segment. The segments are nil if there is no such gap.
 func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	s.mu.Lock()
@@ -148,22 +157,23 @@ func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	if now := s.sources(); !slices.Equal(now, s.tried) {
 		for _, g := range s.gaps {
 			g.unavailable = false
+			g.stuck = false
 			g.firstFailure = time.Time{}
 			g.retry = time.Time{}
 		}
 		s.tried = now
 	}
 
-	// Gaps that were given up come last. If a member hangs, their retries could take all the time,
-	// while readers, bridges and removed members wait for an older gap.
-	for _, givenUp := range []bool{false, true} {
-		for gap, g := range s.gaps {
-			if g.unavailable == givenUp && time.Now().After(g.retry) {
-				return gap, g, new(*g)
-			}
+	// Of gaps with the same turn, the newest wins.
+	for candidate, g := range s.gaps {
+		if time.Now().After(g.retry) && (above == nil || s.turnOf(candidate, g) < s.turnOf(gap, above)) {
+			gap, above = candidate, g
 		}
 	}
-	return Range{}, nil, nil
+	if above == nil {
+		return Range{}, nil, nil
+	}
+	return gap, above, new(*above)
 }
 
 // YieldTo makes gaps wait while needsLink reports that the node needs its link to catch up. Its
@@ -182,6 +192,10 @@ func (f *Filler) Run(ctx context.Context) {
 		if above == nil || !f.takeTurn() {
 			pace.Sleep(ctx, pace.Next(tick))
 			continue
+		}
+
+		if !snapshot.unavailable {
+			f.noteBacklogs()
 		}
 
 		began := time.Now()
@@ -232,6 +246,7 @@ func (s *Store) postpone(gap Range, g *segment, err error) {
 	}
 	unavailable := was || errors.Is(err, errNobody) || now.Sub(g.firstFailure) > gapWait
 	g.unavailable, g.retry = unavailable, now.Add(tick/2)
+	g.stuck = errors.Is(err, errNobody)
 	if unavailable {
 		g.retry = now.Add(retryUnavailable)
 	}

@@ -21,6 +21,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
+func (s *stream) do(f func(*replica.Machine)) error {
+	f(s.m)
+	return nil
+}
+
 // fillFrom runs a store, whose other members are these, until the test ends.
 func (s *stream) fillFrom(store *Store, others ...*Store) { s.fillWithLeavers(store, others, nil) }
 
@@ -53,7 +58,7 @@ func (s *stream) fillWithLeavers(store *Store, others []*Store, up []atomic.Bool
 			}
 			return numbers[:len(up)]
 		}
-		own = NewFiller(each, members[i], leavers, func(f func(*replica.Machine)) error { f(s.m); return nil })
+		own = NewFiller(each, members[i], leavers, s.do)
 	}
 	var running sync.WaitGroup
 	running.Go(func() { own.Run(s.t.Context()) })
@@ -355,7 +360,7 @@ func TestAFetchLeavesMostOfTheLinkToALaggingNode(t *testing.T) {
 		store.YieldTo(func(readerWaits bool) bool { return !readerWaits })
 		store.gapReaders.Add(1)
 
-		f := NewFiller(store, members, func() []int { return nil }, nil)
+		f := NewFiller(store, members, func() []int { return nil }, s.do)
 		f.limit = mostPart
 		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 		defer cancel()
@@ -377,7 +382,7 @@ func TestSlowOlderMemberIsHeardAndThenAskedLast(t *testing.T) {
 				return io.NopCloser(bytes.NewBufferString(`{"answer":{"first":1,"data":"YQ=="}}`)), ctx.Err()
 			},
 		})
-		f := NewFiller(newStream(t).open(small), members, nil, nil)
+		f := NewFiller(newStream(t).open(small), members, nil, s.do)
 		f.source = 1
 
 		answer, err := f.ask(t.Context(), 1, Range{1, 2})
@@ -410,7 +415,7 @@ func TestRetriesOfNewerGapsDoNotKeepARemovedMemberWaiting(t *testing.T) {
 			store.flush(true)
 		}
 
-		f := NewFiller(store, hanging, func() []int { return nil }, nil)
+		f := NewFiller(store, hanging, func() []int { return nil }, s.do)
 		store.TakeOver(2)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()

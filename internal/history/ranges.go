@@ -25,6 +25,11 @@ func (e *GapError) Error() string {
 func (s *Store) Ranges() []Range {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.ranges()
+}
+
+// ranges implements Ranges. The caller holds mu.
+func (s *Store) ranges() []Range {
 	all := []Range{}
 	for _, g := range s.segments {
 		if n := len(all); n > 0 && all[n-1].Last+1 == g.first {
@@ -86,6 +91,9 @@ type Stats struct {
 	Refused uint64 `json:"refused"` // number of segments from other members that failed verification
 	Lost    uint64 `json:"lost"`    // segments that were damaged or could not be written
 
+	Fetching uint64 `json:"fetching"` // number of indexes that this node lacks and may still get
+	Awaited  uint64 `json:"awaited"`  // how many of those lie in the backlogs of sessions or bridges
+
 	LastErasure uint64 `json:"last_erasure"` // see Store.LastErasure
 }
 
@@ -96,6 +104,7 @@ func (s *Store) Stats() Stats {
 	defer s.mu.Unlock()
 	stats := s.counts
 	stats.Bytes, stats.Low = s.size(), s.endsEarly()
+	stats.Fetching, stats.Awaited = s.countFetching()
 	for i, r := range ranges {
 		if i == 0 {
 			stats.First = r.First

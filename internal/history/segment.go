@@ -44,6 +44,7 @@ type segment struct {
 	// These fields describe the gap (the missing indexes) before the segment, if there is one.
 	firstFailure, retry time.Time // when fetching the gap's last entries first failed, and when to try again
 	unavailable         bool      // no member has those entries, so readers do not wait for them
+	stuck               bool      // at the last attempt all members answered, and none could supply them
 }
 
 func newSegment(first uint64, after int64, inTree bool, edge *merkle.Edge) *segment {

@@ -102,6 +102,8 @@ type Store struct {
 
 	gapReaders atomic.Int64 // how many readers wait for entries that must be fetched
 
+	oldestBacklog atomic.Uint64 // of any session, as the Filler last saw it; 0: none
+
 	exported atomic.Uint64 // the first index of the backlog that an Export needs; 0: none
 
 	capacity atomic.Pointer[int64] // see BacklogCapacity; nil until trim has measured it

@@ -325,6 +325,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gives up a part of its history"
           description: Its disk is nearly full, slow or damaged.
+      - alert: FoxMQHistoryFetching
+        expr: foxmq_problems{kind="history_fetching"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} still fetches the history"
+          description: Before you stop or wipe another member, ask it with foxmq health --spare.
       - alert: FoxMQDiskCorrupt
         expr: foxmq_store_scrub_corrupt_records > 0 or on (job, instance) foxmq_problems{kind="disk_corrupt"} > 0
         labels: {severity: critical}

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/node/relay"
@@ -41,6 +42,22 @@ type Stream struct {
 	First   uint64 `json:"first" jsonschema:"the lowest stream index that the node has; 0: it keeps nothing"`
 	Missing uint64 `json:"missing" jsonschema:"how many indexes above first are missing on the node"`
 	Cramped bool   `json:"without_room,omitzero" jsonschema:"the disk has no room for all that keep-stream allows"`
+
+	Fetching uint64 `json:"fetching,omitzero" jsonschema:"how many indexes the node lacks and may still get from the members"`
+	Awaited  uint64 `json:"awaited,omitzero" jsonschema:"how many of those lie in the backlogs of sessions or bridges"`
+}
+
+// StillFetches says what the node still fetches, as in "still fetches 5 indexes of the history". It
+// returns "" if there is nothing. The receiver may be nil.
+func (s *Stream) StillFetches() string {
+	switch {
+	case s == nil || s.Fetching == 0:
+		return ""
+	case s.Awaited == 0:
+		return fmt.Sprintf("still fetches up to %d indexes of the history", s.Fetching)
+	}
+	return fmt.Sprintf("still fetches %d indexes that sessions or bridges wait for, of up to %d in the history",
+		s.Awaited, s.Fetching)
 }
 
 // Limit is a limit and how much of it is used.

@@ -17,6 +17,9 @@ const (
 	kindNoAnswer = "no_answer"
 )
 
+// KindFetching is the kind of problem of a member that still fetches the history.
+const KindFetching = "history_fetching"
+
 var memberKinds = []kind{{
 	name: kindMissing, alert: "FoxMQPeerDisconnected", severity: inspect.Warning, cluster: true, brief: true,
 	title: "a member is not connected", remedy: "start it, or let UDP pass to its address",
@@ -33,6 +36,15 @@ var memberKinds = []kind{{
 			l.report(p.Unresponsive, member(p.Member),
 				"member %d is connected but does not keep up, so the other members take over its work", p.Member)
 		}
+	},
+}, {
+	// After a start, a member asks once for the history before its oldest, which nobody may have.
+	name: KindFetching, alert: "FoxMQHistoryFetching", severity: inspect.Warning,
+	after: 2 * time.Second, brief: true,
+	title:  "a member still fetches the history",
+	remedy: "before you stop or wipe another member, ask it with foxmq health --spare",
+	find: func(l *check) {
+		l.report(l.History.Fetching > 0 && !l.IsFollower(), "", "this member %s", l.StillFetches())
 	},
 }, {
 	name: kindNoAnswer, alert: "FoxMQDown", severity: inspect.Warning, cluster: true,

@@ -120,6 +120,7 @@ func faults() map[string]func(*scene) {
 		"clock_wrong":      func(s *scene) { s.Node.ClockAhead = new(-11 * time.Second) },
 		"key_used_twice":   func(s *scene) { s.Gossip.Doubles = 1 },
 
+		"history_fetching":    func(s *scene) { s.History.Fetching = 1 },
 		"member_missing":      func(s *scene) { s.Peers[0].Connected = false },
 		"member_unresponsive": func(s *scene) { s.Node.Peers[0].Unresponsive = true },
 		"member_misbehaves": func(s *scene) {

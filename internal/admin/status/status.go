@@ -162,6 +162,9 @@ func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Readin
 			Bytes:   s.History.Bytes,
 			First:   s.History.First,
 			Missing: s.History.Missing,
+
+			Fetching: s.History.Fetching,
+			Awaited:  s.History.Awaited,
 		},
 	}
 	if n.Memory < 0 {
@@ -186,6 +189,12 @@ func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Readin
 		r.FollowerConnections = int64(s.Node.Machine.FollowerConnections)
 	}
 	return r
+}
+
+// StillFetches says what the node still fetches of the history; see inspect.Stream.StillFetches.
+func (s *Status) StillFetches() string {
+	kept := inspect.Stream{Fetching: s.History.Fetching, Awaited: s.History.Awaited}
+	return kept.StillFetches()
 }
 
 // PeerView returns this node's view of a member, or the zero value if the status has no entry for

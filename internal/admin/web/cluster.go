@@ -78,10 +78,14 @@ func membersPage(v *visit) (any, error) {
 
 	// A node that is still reading its disk knows no rules, but can show its links.
 	trust, _ := get[*admin.Trust](v, "/v1/trust")
+
+	reports, _ := get[inspect.Nodes](v, "/v1/nodes")
+	fetching := slices.DeleteFunc(reports.Data, func(n inspect.Node) bool { return n.History.StillFetches() == "" })
 	return struct {
 		admin.MemberList
-		Trust *admin.Trust
-	}{list, trust}, err
+		Trust    *admin.Trust
+		Fetching []inspect.Node
+	}{list, trust, fetching}, err
 }
 
 func askCluster(v *visit) (*cluster, error) {

@@ -35,7 +35,7 @@ thirds of its own members are ready, too: existing members that have approved, a
 have caught up. Clients of the members that stay are not disconnected.
 
 STATE is asked (the node that answered), connected, missing, or unresponsive (connected but not
-keeping up, as with a full disk).`
+keeping up, as with a full disk). Below the table is what members still fetch of the history.`
 
 // NewMembers returns the command foxmq members. Its subcommand recover works on a data directory, so
 // another package supplies it.
@@ -53,7 +53,11 @@ func NewMembers(recovery *cobra.Command) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return writeList(cmd.OutOrStdout(), list)
+			if err := writeList(cmd.OutOrStdout(), list); err != nil {
+				return err
+			}
+			writeFetching(cmd.Context(), cmd.OutOrStdout(), nodes)
+			return nil
 		})
 	cmd.AddCommand(newMembersAdd(), newMembersRemove(), newMembersReplace(),
 		newMembersApprove(), newMembersWithdraw(), newMembersBook(), newMembersChangedBy(), recovery)

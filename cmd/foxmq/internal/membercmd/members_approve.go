@@ -99,11 +99,12 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 	for _, warning := range warnings {
 		output.Warn(cmd.ErrOrStderr(), warning)
 	}
+	leaving := membership.Numbers(present.Without(next))
+	warnOfNeededMembers(cmd, present.known, leaving)
 	if c.dryRun {
 		reportLeaving(cmd, present, next, false)
 	}
 
-	leaving := membership.Numbers(present.Without(next))
 	canAsk := output.IsTerminal(cmd.InOrStdin()) && output.IsTerminal(cmd.ErrOrStderr())
 	if len(leaving) == 0 || c.dryRun || c.yes || !canAsk {
 		return forecast, nil

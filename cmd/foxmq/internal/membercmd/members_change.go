@@ -33,9 +33,9 @@ import (
 
 const changeLong = `The command writes the new address book, and asks the nodes in --admin to approve it. It returns
 when the new member list is in force, or else prints which approvals or new members are still
-missing. It refuses a change that would lose the quorum. On a terminal it asks for confirmation
-before a member's key is erased. For each member that leaves, it lists the users, bans, quotas,
-queues and bridges which that member last changed.`
+missing. It refuses a change that would lose the quorum, and warns if the others lack the data of a
+member that leaves. On a terminal it asks for confirmation before a member's key is erased. For each
+member that leaves, it lists the users, bans, quotas, queues and bridges which it last changed.`
 
 const joinLong = `
 

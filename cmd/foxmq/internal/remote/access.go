@@ -29,6 +29,12 @@ type tokenFlags struct {
 // returned function reads the token and the TLS settings from these flags. For a flag that is not
 // set it reads the environment.
 func BindAccess(cmd *cobra.Command, settings ...string) func() (apiclient.Access, error) {
+	return BindAccessIf(cmd, new(true), settings...)
+}
+
+// BindAccessIf is BindAccess for a command that needs a token only with a certain flag. Without that
+// flag, a token file that this user cannot read does no harm.
+func BindAccessIf(cmd *cobra.Command, needsToken *bool, settings ...string) func() (apiclient.Access, error) {
 	var o tokenFlags
 	flags := pflag.NewFlagSet("access", pflag.ContinueOnError)
 	if len(settings) > 0 {
@@ -50,6 +56,9 @@ func BindAccess(cmd *cobra.Command, settings ...string) func() (apiclient.Access
 		}
 		if err := config.MergeEnv(flags, os.Getenv); err != nil {
 			return a, err
+		}
+		if !*needsToken {
+			o = tokenFlags{}
 		}
 		err = setTokens(&a, o.Token, o.File)
 		if err != nil || *caFile == "" {

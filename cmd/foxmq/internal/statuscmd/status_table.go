@@ -59,6 +59,7 @@ func writeTable(w io.Writer, answers []answer, problems []inspect.Problem, hosts
 	for _, s := range nodes {
 		writeLoad(named, s)
 		writeUnorderedStatus(w, s)
+		writeFetching(named, s)
 		if s.IsFollower() {
 			fmt.Fprintf(named, "node %d is a follower; its feeder: %s\n",
 				s.Member, describe.Feeder(s.Node.Following.Feeder))
@@ -88,6 +89,14 @@ func writeTable(w io.Writer, answers []answer, problems []inspect.Problem, hosts
 		writeTraffic(t, nodes)
 	}
 	return t.Flush()
+}
+
+// writeFetching says what a node still fetches of the history, unless one of its problems does.
+func writeFetching(w io.Writer, s *status.Status) {
+	reported := slices.ContainsFunc(s.Problems, func(p inspect.Problem) bool { return p.Kind == status.KindFetching })
+	if text := s.StillFetches(); text != "" && !reported {
+		fmt.Fprintf(w, "node %d %s\n", s.Member, text)
+	}
 }
 
 // fewFollowers is how many followers are listed without --verbose.
