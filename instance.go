@@ -83,6 +83,7 @@ type instance struct {
 	cluster         *inspect.Cluster
 	routes          *inspect.Routes
 	monitor         *status.Monitor
+	losses          *status.LossKeeper
 	offload         drain.Node
 	rebalancer      *drain.Rebalancer
 	liveness        *liveness.Monitor
@@ -127,6 +128,7 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 	i.warnOfUnlimitedSources()
 	i.warnAlone()
 
+	i.readLosses()
 	i.store, err = i.openStore()
 	if err != nil {
 		return nil, err
@@ -192,7 +194,7 @@ func (i *instance) connectParts() error {
 		Highest:     i.machine.Level,
 		Pokes:       i.machine.Pokes,
 		Clock:       now,
-		History:     i.history,
+		History:     streamRecords{i.history, i},
 		Report:      i.report,
 
 		Unusable:    i.server.replacing.unusable,
@@ -232,6 +234,7 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
+	i.losses = i.newLossKeeper()
 	i.node.Pool().Expect(i.broker.ExpectedTime)
 	i.bridges = i.newBridges(time.Unix(0, now.Time()).Add(now.SetBack()))
 	i.liveness = i.newLiveness()
@@ -315,6 +318,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { i.watchMemory(core); return nil })
 	group.Go(func() error { i.followMemory(core); return nil })
 	group.Go(func() error { i.monitor.Run(core); return nil })
+	group.Go(func() error { i.losses.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	group.Go(func() error { i.rebalancer.Run(front); return nil })
@@ -346,6 +350,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	})
 
 	err := group.Wait()
+	i.losses.Flush()
 	i.log.Info("stopped")
 	return errors.Join(err, i.store.Close())
 }

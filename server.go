@@ -75,6 +75,7 @@ type Server struct {
 	inside    *listener.Handoff // passes connections from Dial, Client and Serve to the current instance
 	sources   *sources.Sources
 	roster    users.Roster
+	losses    savedLosses
 	asked     *capacity.Limits // the limits of the cluster that this node asks for
 	hooks     broker.Hooks
 	events    *events

@@ -139,8 +139,8 @@ func (d *dispatcher) Applied(results []effect.Result) {
 		if r.DroppedJob.Happened && r.Answer != nil {
 			d.drops.add(r)
 		}
-		if r.Drops != nil {
-			d.broker.recordDrops(r)
+		for _, drop := range r.Drops {
+			d.broker.losses.Notify(drop)
 		}
 		if r.Claims != nil {
 			d.forgetLeft(r)
@@ -436,6 +436,10 @@ func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Bans(d.broker.bans.Put)
 	m.Entries(func(e *effect.KeyValue) { d.entryChanged(e) })
 	m.Observe(d.broker.config.Hooks.Observer)
+	if d.broker.config.BackupIndex > 0 {
+		d.broker.losses.Rewind(m.Index())
+	}
+
 	d.machine = m
 	d.lastIndex.Store(m.Index())
 	d.followUnordered()

@@ -13,19 +13,41 @@ import (
 // Losses returns the node's record of acknowledged messages that were dropped.
 func (b *Broker) Losses() *loss.Ledger { return &b.losses }
 
-// recordDrops records the messages that the state machine has dropped. It uses the time of the
-// transaction, so that a node that catches up does not report old losses as new. It is not called
-// for transactions that a node replays from its own log.
-func (b *Broker) recordDrops(r *effect.Result) {
-	at := time.Unix(0, min(r.Time+r.Gaps, time.Now().UnixNano()))
-	for _, d := range r.Drops {
-		b.Losses().AddReplicated(d, at)
+// RecordLosses gives an applied transaction to the ledger of losses. The node calls it on its apply
+// goroutine, before Applied, and also for the transactions that it replays before Restored.
+func (b *Broker) RecordLosses(r *effect.Result) {
+	newSession := newSessionOf(r)
+	if r.Drops == nil && newSession == "" {
+		return
 	}
+
+	tx := loss.Transaction{
+		Position:   loss.Position{Index: r.Index, Time: r.Time + r.Gaps},
+		Drops:      r.Drops,
+		NewSession: newSession,
+		Replayed:   b.machine == nil,
+	}
+	// With the time of the transaction, a node that catches up does not report old losses as new.
+	b.losses.Apply(&tx, time.Unix(0, min(tx.Time, time.Now().UnixNano())))
+}
+
+// newSessionOf returns the client whose persistent session a transaction has begun, or "".
+func newSessionOf(r *effect.Result) string {
+	for i := range r.Effects {
+		if e := &r.Effects[i]; e.Kind == effect.Connected && e.Session != nil && !e.Session.Present {
+			return e.ClientID
+		}
+	}
+	return ""
 }
 
 // recordLoss records that acknowledged messages to or from the client were dropped.
 func (c *client) recordLoss(reason loss.Reason, count uint64) {
-	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: c.lossOwner(), Count: count}, time.Now())
+	ledger := c.broker.Losses()
+	if count > 0 && reason.HitsSession() && c.persistent {
+		ledger.AddToSession(c.id, count)
+	}
+	ledger.Add(loss.Drop{Reason: reason, Owner: c.lossOwner(), Count: count}, time.Now())
 }
 
 func (c *client) lossOwner() loss.Owner {

@@ -323,6 +323,7 @@ func (s *fakeStream) apply(results []effect.Result, batch []transaction) []effec
 }
 
 func (s *fakeStream) record(r *effect.Result) {
+	s.broker.RecordLosses(r)
 	if s.history != nil {
 		s.history.Append(s.machine, r)
 	}

@@ -106,9 +106,7 @@ func (w way) findReports(n *node) {
 	fault := w.reason.Describe().Fault
 
 	_, line := find("the log", func() string {
-		log, err := os.ReadFile(n.logFile)
-		n.must(err)
-		return strings.ReplaceAll(string(log), `\"`, `"`)
+		return strings.ReplaceAll(n.log(), `\"`, `"`)
 	})
 	if strings.Contains(line, `"level":"WARN"`) != fault {
 		n.t.Errorf("the level of this line is wrong: %s", line)
@@ -172,18 +170,6 @@ func runAlertTests(t *testing.T, tests []any) {
 	}
 	if out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, out)
-	}
-}
-
-func TestARestartReportsNoOldLosses(t *testing.T) {
-	t.Parallel()
-	n := start(t)
-	n.queue(admin.QueueSettings{MaxMessages: 1})
-	n.publish(3, message("t"))
-	n.Restart(0)
-	n.publish(1, message("t"))
-	if got := n.lost(); len(got) != 1 || got[0].Count != 1 {
-		t.Errorf("one message was dropped since the start, but the node reports %+v", got)
 	}
 }
 

@@ -58,11 +58,12 @@ func TestMain(m *testing.M) {
 // node is a cluster of one node.
 type node struct {
 	*foxmqtest.Cluster
-	server  func() *foxmq.Server
-	t       *testing.T
-	logFile string
-	dataDir string
-	browser *http.Client
+	server    func() *foxmq.Server
+	t         *testing.T
+	logFile   string
+	dataDir   string
+	configDir string
+	browser   *http.Client
 }
 
 // login lets everybody in. The user "guest" may use no topic.
@@ -90,6 +91,7 @@ func newNode(t *testing.T) (*node, func(*foxmq.Options)) {
 	return n, func(o *foxmq.Options) {
 		o.AdminAddr, o.AdminToken, o.DataDir, o.MaxQueuedMessages = "127.0.0.1:0", token, n.dataDir, clientHolds
 		o.Hooks, o.Logger = []foxmq.Hooks{{Authenticate: login}}, slog.New(slog.NewJSONHandler(log, nil))
+		n.configDir = o.Dir
 	}
 }
 

@@ -185,7 +185,7 @@ type Problem struct {
 	Subject  string    `json:"subject,omitzero" jsonschema:"the affected queue, bridge, client, member or limit; absent if the node itself is affected"`
 	Text     string    `json:"text" jsonschema:"what is wrong, and why"`
 	Remedy   string    `json:"remedy,omitzero"`
-	Lost     uint64    `json:"lost,omitzero" jsonschema:"acknowledged messages that the subject has lost in this way since the node's start"`
+	Lost     uint64    `json:"lost,omitzero" jsonschema:"acknowledged messages that the subject has lost in this way"`
 	Nodes    []int     `json:"nodes" jsonschema:"the nodes that report it"`
 	Cluster  bool      `json:"cluster,omitzero" jsonschema:"the problem concerns the whole cluster, and is listed once even if several nodes report it"`
 	Since    time.Time `json:"since,omitzero" jsonschema:"when the problem was first seen; absent if unknown"`

@@ -21,6 +21,7 @@ type Session struct {
 	Messages      int       `json:"messages" jsonschema:"its backlog: messages that wait, or are not acknowledged"`
 	Bytes         int64     `json:"bytes" jsonschema:"what the backlog counts towards the limit session_waiting_bytes"`
 	HistoryFrom   uint64    `json:"history_from,omitempty" jsonschema:"the index from which further messages wait in the history; they are not counted above"`
+	Lost          uint64    `json:"lost" jsonschema:"acknowledged messages that were dropped for it, as this node has counted them"`
 }
 
 // SessionFilter selects the persistent sessions that meet all of its conditions.
@@ -148,6 +149,7 @@ func (c *Cluster) describeSession(m *replica.Machine, k key) *Session {
 		Messages:      s.Unfinished,
 		Bytes:         s.WaitingBytes,
 		HistoryFrom:   s.HistoryFrom,
+		Lost:          c.cfg.Broker.Losses().Session(s.ClientID),
 	}
 }
 

@@ -13,7 +13,10 @@ import (
 )
 
 func TestSummaryHasOnlyWhatMembersCannotSee(t *testing.T) {
-	replicated := func(s *scene) { s.ledger.AddReplicated(loss.Drop{Reason: loss.QueueFull, Count: 1}, s.now) }
+	replicated := func(s *scene) {
+		drops := []loss.Drop{{Reason: loss.QueueFull, Count: 1}}
+		s.ledger.Apply(&loss.Transaction{Position: loss.Position{Index: 1}, Drops: drops}, s.now)
+	}
 	w := watch()
 	expect := func(want relay.Summary, faults ...func(*scene)) {
 		t.Helper()

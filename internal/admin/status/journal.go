@@ -52,7 +52,7 @@ func (j *journal) update(problems []inspect.Problem, now time.Time) {
 		case e != nil:
 			e.last, e.seen = p, now
 			// Log the problem again if more messages were lost, at growing intervals: the node may
-			// stop before it logs the final total.
+			// be killed before it logs the final total.
 			if p.Lost > e.lost && p.Severity != inspect.Info &&
 				now.Sub(e.logged) >= max(debounce, e.logged.Sub(e.began)) {
 				j.write(e, now)
@@ -67,6 +67,16 @@ func (j *journal) update(problems []inspect.Problem, now time.Time) {
 			delete(j.open, id)
 			j.log.Info("problem ended: "+kindOf(&e.last).title,
 				logFields(&e.last, zap.Duration("lasted", e.seen.Sub(e.began).Round(time.Second)))...)
+		}
+	}
+}
+
+// finish logs the problems again whose counts of lost messages have grown since their last line.
+func (j *journal) finish(problems []inspect.Problem, now time.Time) {
+	for _, p := range problems {
+		if e := j.open[key{p.Kind, p.Subject}]; e != nil && p.Lost > e.lost {
+			e.last = p
+			j.write(e, now)
 		}
 	}
 }

@@ -254,7 +254,7 @@ var clientKinds = []kind{{
 // "reason" has the reason's name.
 var lossMetrics = []metric{
 	{
-		"Count",
+		"SinceStart",
 		"lost_messages_total",
 		"Acknowledged messages that were dropped. Most losses are counted on every node: take the maximum, not the sum.",
 	},
@@ -309,8 +309,9 @@ func lostAmount(d loss.Description, count uint64) string {
 	return amount
 }
 
-// losses reports each queue, session or other owner that has recently lost messages for
-// this reason.
+// losses reports each queue, session or other owner that has recently lost messages for this
+// reason. Losses from before the start are left to EarlierLosses, or a restart would raise their alert
+// again.
 func (l *check) losses(d loss.Description) {
 	i := slices.IndexFunc(l.Losses, func(t loss.Total) bool { return t.Reason == d.Name })
 	if i < 0 {
@@ -327,7 +328,7 @@ func (l *check) losses(d loss.Description) {
 	others, recent := l.Losses[i].Count, 0
 	for _, t := range l.Losses[i].Owners {
 		others -= t.Count
-		if l.now.Sub(t.Last) < recentWindow {
+		if !t.Earlier && l.now.Sub(t.Last) < recentWindow {
 			recent++
 			report(t.String(), t.Count)
 		}

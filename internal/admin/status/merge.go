@@ -27,7 +27,7 @@ func Merge(nodes []*Status) []inspect.Problem {
 	}
 	all, merged := []inspect.Problem{}, map[identity]int{}
 
-	// The highest count of lost messages, by index in all; nodes count from their own start.
+	// The highest count of lost messages, by index in all; a node may have missed some.
 	mostLost := map[int]uint64{}
 	for _, s := range nodes {
 		reported := s.Problems

@@ -45,7 +45,7 @@ func TestEveryNumberHasAMetric(t *testing.T) {
 	demand(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "Member")
 	demand(reflect.TypeFor[sources.Status](), sourceMetrics, "")
 	demand(reflect.TypeFor[bridge.Status](), bridgeMetrics, "")
-	demand(reflect.TypeFor[loss.Total](), lossMetrics, "")
+	demand(reflect.TypeFor[loss.Total](), lossMetrics, "Count") // see Total.SinceStart
 	demand(reflect.TypeFor[fallbackCount](), fallbackMetrics, "")
 }
 

@@ -117,6 +117,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		m.journal.update(s.Problems, time.Now())
 		m.bottleneck.Store(container.Find(s.Problems, isShortage).Kind)
 	}
+	m.journal.finish(m.Status().Problems, time.Now())
 }
 
 // Bottleneck says what was too slow for the load at the last check, or returns "". It gives no

@@ -37,7 +37,9 @@ func TestLedgerCountsByReasonAndOwner(t *testing.T) {
 	l.Add(Drop{QueueFull, jobs, 2}, time.Unix(3, 0))
 	l.Add(Drop{QueueRemoved, jobs, 0}, time.Unix(4, 0))
 
-	want := Total{"queue_full", 43, time.Unix(3, 0), []Tally{{jobs, 42, time.Unix(3, 0)}, {mail, 1, time.Unix(2, 0)}}}
+	want := Total{Reason: "queue_full", Count: 43, SinceStart: 43, Last: time.Unix(3, 0), Owners: []Tally{
+		{Owner: jobs, Count: 42, Last: time.Unix(3, 0)}, {Owner: mail, Count: 1, Last: time.Unix(2, 0)},
+	}}
 	if got := l.Snapshot()[QueueFull]; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -2,7 +2,7 @@
 // counts such messages.
 //
 // Code that drops a message reports a [Drop], and the node's [Ledger] adds these up. Status, web
-// pages, log and alerts all read the ledger.
+// pages, log and alerts all read the ledger. The node keeps it on its own disk (saved.go).
 //
 // Every node applies the same stream, so every node counts the drops of queues, persistent
 // sessions, shared subscriptions and bridges. A drop on a connection is counted only by the node

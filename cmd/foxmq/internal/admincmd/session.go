@@ -60,7 +60,7 @@ func newSessionList() *cobra.Command {
 }
 
 func writeSessions(cmd *cobra.Command, list *sessionList) error {
-	t := output.NewTable(cmd.OutOrStdout(), "CLIENT\tUSER\tBACKLOG\tSIZE\tSUBSCRIPTIONS\tLAST SEEN\tEXPIRES")
+	t := output.NewTable(cmd.OutOrStdout(), "CLIENT\tUSER\tBACKLOG\tSIZE\tSUBSCRIPTIONS\tLAST SEEN\tEXPIRES\tLOST")
 	for _, s := range list.Data {
 		seen, expires := "connected", "-"
 		if !s.Connected {
@@ -71,9 +71,9 @@ func writeSessions(cmd *cobra.Command, list *sessionList) error {
 		if s.HistoryFrom > 0 {
 			backlog += "+history"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n",
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%d\n",
 			output.Printable(s.ClientID), output.Printable(cmp.Or(s.Username, "-")),
-			backlog, output.Size(s.Bytes), s.Subscriptions, seen, expires)
+			backlog, output.Size(s.Bytes), s.Subscriptions, seen, expires, s.Lost)
 	}
 
 	defer warnOfNextPage(cmd, list)
