@@ -382,7 +382,7 @@ func TestSlowOlderMemberIsHeardAndThenAskedLast(t *testing.T) {
 				return io.NopCloser(bytes.NewBufferString(`{"answer":{"first":1,"data":"YQ=="}}`)), ctx.Err()
 			},
 		})
-		f := NewFiller(newStream(t).open(small), members, nil, s.do)
+		f := NewFiller(newStream(t).open(small), members, nil, nil)
 		f.source = 1
 
 		answer, err := f.ask(t.Context(), 1, Range{1, 2})
