@@ -66,6 +66,7 @@ spec:
       labels: {app.kubernetes.io/name: "foxmq", foxmq/cluster: "foxmq"}
     spec:
       automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 160 # the wait, its last question, and the node's own stop
       securityContext:
         fsGroup: 65532
         runAsGroup: 65532
@@ -101,6 +102,10 @@ spec:
             exec: {command: [/foxmq, health, --live, /etc/foxmq]}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30 # a node that hangs cannot answer the question below
+          lifecycle:
+            preStop: # a ready member may still lack the history, so ask whether the others can do without this one
+              exec: {command: [/foxmq, health, --spare, --wait, 120s, /etc/foxmq]}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

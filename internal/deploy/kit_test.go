@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/setup"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -60,6 +61,7 @@ type fakeHost struct {
 	settings             string // those with which it runs
 	readyAt              time.Time
 	afterCheck           func()
+	spare                func() (inspect.Spare, error) // nil: always a yes
 }
 
 // inWorld runs a test with a site whose hosts are empty. Hosts named f are followers.
@@ -220,7 +222,8 @@ type tappedStream struct {
 func (s *tappedStream) Write(p []byte) (int, error) {
 	s.host.mu.Lock()
 	s.host.sent[s.host.name] += string(p)
-	isChange := !strings.Contains(string(p), `"`+opNode+`"`) && len(p) > 1
+	isQuestion := strings.Contains(string(p), `"`+opNode+`"`) || strings.Contains(string(p), `"`+opSpare+`"`)
+	isChange := !isQuestion && len(p) > 1
 	killed := isChange && s.host.isKilled()
 	s.host.mu.Unlock()
 
@@ -328,6 +331,13 @@ func (w *world) voters() (numbers []int) {
 }
 
 func (w *world) orders() bool { return len(w.voters()) >= event.Members(w.size).Quorum() }
+
+func (h *fakeHost) Spare(context.Context, string) (inspect.Spare, error) {
+	if h.spare == nil {
+		return inspect.Spare{Spare: true}, nil
+	}
+	return h.spare()
+}
 
 func (h *fakeHost) Node(context.Context, string) Node {
 	h.mu.Lock()

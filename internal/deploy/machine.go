@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/setup"
 	"github.com/foxmq/foxmq/internal/util/files"
@@ -51,6 +52,9 @@ type Service interface {
 
 	// Node asks the node, which may demand its admin token.
 	Node(ctx context.Context, token string) Node
+
+	// Spare asks the node whether the cluster can do without it.
+	Spare(ctx context.Context, token string) (inspect.Spare, error)
 }
 
 // Node is the state of a host's node.
@@ -127,6 +131,10 @@ func (s *session) handle(ctx context.Context, req request, r *reply) (err error)
 	case req.Op == opNode:
 		r.Node = s.node(ctx)
 		return nil
+	case req.Op == opSpare:
+		answer, err := s.Service.Spare(ctx, s.token())
+		r.Obstacles = answer.Obstacles
+		return err
 	case req.Op == opPropose && req.Change != nil:
 		return s.propose(ctx, req.Change, r)
 	case s.change == nil:
@@ -166,11 +174,15 @@ func (s *session) open(ctx context.Context, site string) (err error) {
 	return nil
 }
 
-func (s *session) node(ctx context.Context) Node {
-	// Without the token, the node says less.
+// token returns the node's admin token, or "". Without it, the node says less.
+func (s *session) token() string {
 	data, _ := s.dir.read(tokenFile)
 	text, _ := files.Text(tokenFile, data)
-	n := s.Service.Node(ctx, strings.TrimSpace(string(text)))
+	return strings.TrimSpace(string(text))
+}
+
+func (s *session) node(ctx context.Context) Node {
+	n := s.Service.Node(ctx, s.token())
 	n.Histories, _ = fs.Glob(s.dir.FS(), setup.HistoryFile("*")) // the pattern is valid
 	return n
 }

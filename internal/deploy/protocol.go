@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -37,6 +38,7 @@ const (
 const (
 	opLook    = "look"    // take the lock, and describe the files and the node
 	opPropose = "propose" // remember a change, and check it unless it is idle
+	opSpare   = "spare"   // ask whether the cluster can do without the node; release 0.6.0 refuses it
 	opReload  = "reload"  // write the change, and reload the service
 	opRestart = "restart" // write the change, and start or restart the service
 	opNode    = "node"    // describe the node
@@ -67,6 +69,8 @@ type reply struct {
 
 	Files *hostFiles `json:",omitempty"`
 	Node  Node
+
+	Obstacles []inspect.Obstacle `json:",omitempty"` // for opSpare
 
 	Warnings []string // of the check
 	Settings []string // those that the change alters, and that need a restart
@@ -185,7 +189,7 @@ func (c *connection) call(req request) (r reply, err error) {
 	}
 
 	limit := replyTimeout
-	if req.Op != opLook && req.Op != opNode {
+	if req.Op != opLook && req.Op != opNode && req.Op != opSpare {
 		limit += serviceTimeout
 	}
 	err = c.within(limit, func() error {

@@ -114,6 +114,11 @@ func (r *run) change(ctx context.Context, hosts []*host) error {
 func (r *run) act(ctx context.Context, turn []*host) error {
 	first := turn[0]
 	if first.action == restart {
+		if err := r.awaitSpare(ctx, first); err != nil {
+			return err
+		}
+
+		// This comes last, since a member may have failed during that wait.
 		if err := r.awaitQuorum(ctx, first); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -143,26 +144,45 @@ func (s *systemd) Node(ctx context.Context, token string) Node {
 		return Node{Reason: "the service has stopped" + lastLog(ctx)}
 	}
 
-	// The settings may name another address by now than the one that the node has noted.
-	noted := strings.TrimSpace(string(readWithin(s.dataDir, "admin-addr")))
-	addr := cmp.Or(noted, s.setting("admin-addr"), admin.DefaultAddr)
+	addr := s.adminAddr()
 	if addr == "off" {
 		return Node{Running: true, Silent: true, Reason: "it has no admin listener"}
-	}
-
-	// A listener on all addresses notes this one, also where IPv6 is turned off.
-	if port, found := strings.CutPrefix(addr, "[::]:"); found {
-		addr = "127.0.0.1:" + port
 	}
 	return askNode(ctx, addr, cmp.Or(s.setting("admin-token"), token))
 }
 
-// askNode asks a node on this machine. Without the right token, it learns only whether the node is ready.
-func askNode(ctx context.Context, addr, token string) Node {
+// Spare implements Service.
+func (s *systemd) Spare(ctx context.Context, token string) (inspect.Spare, error) {
+	addr := s.adminAddr()
+	if addr == "off" {
+		return inspect.Spare{}, errors.New("it has no admin listener")
+	}
+	return localClient(addr, cmp.Or(s.setting("admin-token"), token)).Spare(ctx)
+}
+
+// adminAddr returns the address of the node's admin listener, or "off".
+func (s *systemd) adminAddr() string {
+	// The settings may name another address by now than the one that the node has noted.
+	noted := strings.TrimSpace(string(readWithin(s.dataDir, "admin-addr")))
+	addr := cmp.Or(noted, s.setting("admin-addr"), admin.DefaultAddr)
+
+	// A listener on all addresses notes this one, also where IPv6 is turned off.
+	if port, found := strings.CutPrefix(addr, "[::]:"); found {
+		return "127.0.0.1:" + port
+	}
+	return addr
+}
+
+func localClient(addr, token string) *apiclient.Client {
 	client := apiclient.Access{Token: token}.Client(addr)
 	client.Local = true
 	client.Timeout = askTimeout
+	return client
+}
 
+// askNode asks a node on this machine. Without the right token, it learns only whether the node is ready.
+func askNode(ctx context.Context, addr, token string) Node {
+	client := localClient(addr, token)
 	s, _, err := client.Status(ctx)
 	if err != nil {
 		n := Node{Running: true, Unasked: err.Error()}

@@ -7,6 +7,9 @@
 {{- $prometheus := .Values.prometheus }}
 {{- $backups := ternary dict (default dict .Values.backups) .follower }}
 {{- $tokenKey := include "foxmq.adminTokenKey" . }}
+{{- /* An upgrade with --reuse-values lacks this value. */}}
+{{- $stopWait := int (ternary .Values.stopWaitSeconds 120 (hasKey .Values "stopWaitSeconds")) }}
+{{- $waits := and $stopWait (gt (int .Values.members) 1) (not .follower) (not .Values.maintenance) }}
 {{- $ownToken := and $prometheus.enabled (not $tokenKey) -}}
 metadata:
   labels: {app.kubernetes.io/name: {{ $workload }}, foxmq/cluster: {{ quote $name }}}
@@ -15,6 +18,9 @@ metadata:
   {{- end }}
 spec:
   automountServiceAccountToken: false
+  {{- if $waits }}
+  terminationGracePeriodSeconds: {{ add $stopWait 40 }} # the wait, its last question, and the node's own stop
+  {{- end }}
   {{- include "foxmq.pod" . | nindent 2 }}
   topologySpreadConstraints: # two nodes on one machine would fail together
     - maxSkew: 1
@@ -104,6 +110,14 @@ spec:
         exec: {command: [/foxmq, health, --live, /etc/foxmq]}
         timeoutSeconds: 5
         failureThreshold: 6
+        {{- if $waits }}
+        terminationGracePeriodSeconds: 30 # a node that hangs cannot answer the question below
+        {{- end }}
+      {{- end }}
+      {{- if $waits }}
+      lifecycle:
+        preStop: # a ready member may still lack the history, so ask whether the others can do without this one
+          exec: {command: [/foxmq, health, --spare, --wait, {{ $stopWait }}s, /etc/foxmq]}
       {{- end }}
       {{- include "foxmq.container" . | nindent 6 }}
       volumeMounts:

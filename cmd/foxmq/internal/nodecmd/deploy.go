@@ -24,8 +24,9 @@ starts the service.
 The hosts need the .deb or .rpm. Your ssh must reach them as root, or as a user who may use sudo
 without a password. With HOST, only the named hosts are changed.
 
-Stopped members start together. Running nodes restart one at a time, members first. If one does not
-come back, it gets its earlier files again, and the command stops. After an interruption, run it
+Stopped members start together. Running nodes restart one at a time, members first. A member first
+waits for a yes of foxmq health --spare, and restarts with a warning if none comes. If a node does
+not come back, it gets its earlier files again, and the command stops. After an interruption, run it
 again. The exit code is 1 unless all hosts have the site's configuration.`
 
 // dialAtOnce stays below the number of logins at which sshd, as on a jump host, begins to refuse some.
@@ -44,7 +45,8 @@ func NewDeploy() *cobra.Command {
 	flags.StringSliceVar(&cfg.Overwrite, "overwrite", nil, "replace the files that were edited on these `hosts`")
 	flags.StringSliceVar(&cfg.SendKey, "send-key", nil,
 		"let these `hosts` have their key and address book from SITE/delivered, or a replacement")
-	flags.DurationVar(&cfg.Timeout, "timeout", 3*time.Minute, "how long a node may take to become ready")
+	flags.DurationVar(&cfg.Timeout, "timeout", 3*time.Minute,
+		"how long a node may take to become ready, or to fetch the history")
 	user := flags.String("user", "", "log in with this `name` (default: as ssh is configured)")
 
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
