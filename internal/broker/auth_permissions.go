@@ -85,7 +85,6 @@ func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
 // work queue, or "".
 func (c *client) mayGet(m *command.Message, queue string) bool {
 	if queue == "" {
-		// Most deliveries need no check, and this saves them three calls.
 		unchecked := !c.checkDeliveries.Load() && !strings.HasPrefix(m.Topic, "$")
 		return unchecked || m.Direct || c.mayReceive(m.Topic, m.Properties)
 	}
@@ -149,7 +148,7 @@ func (c *client) recheckLogin() {
 // a claim is no longer permitted, and lets it rejoin the groups and queues that are permitted again.
 func (c *client) leaveGroups() {
 	var denied []string
-	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+	_ = c.withState(func(m *replica.Machine) { // fails only if the node has stopped
 		denied = slices.DeleteFunc(m.Shares(c.id), func(filter string) bool {
 			_, suspended := m.Member(c.id, filter)
 			return suspended || c.mayShare(filter)

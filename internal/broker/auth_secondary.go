@@ -96,7 +96,7 @@ func (c *client) recheckSecondary() {
 	}
 
 	var all []mqtt.Subscription
-	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+	_ = c.withState(func(m *replica.Machine) { // fails only if the node has stopped
 		for s := range m.ViewSubscriptions(c.id) {
 			all = append(all, mqtt.Subscription{Filter: s.Filter, QoS: s.QoS})
 		}

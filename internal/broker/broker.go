@@ -64,6 +64,8 @@ type Broker struct {
 	lastUnsafe   atomic.Pointer[string] // see Stats.LastUnsafeText
 	unreadLogged logging.Seldom         // limits the warnings about unread uploads
 	lastUnread   atomic.Pointer[string] // see Stats.LastUnreadUpload
+	bugLogged    logging.Seldom         // limits the lines about contained panics
+	lastBug      atomic.Pointer[string] // see Stats.LastBug
 
 	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 

@@ -65,7 +65,7 @@ func (ended *endedClaims) tellLater() {
 		return
 	}
 
-	_ = c.broker.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
+	_ = c.withState(func(*replica.Machine) { // fails only if the node has stopped
 		mark := (&replay{feed: ended.feed}).mark()
 		c.broker.push(c, &mark)
 		c.broker.wakeAll()

@@ -135,7 +135,7 @@ func newClient(b *Broker, conn net.Conn) *client {
 // serve runs the handshake and handles the client's packets.
 func (c *client) serve() {
 	c.broker.arrivals.Watch(&c.source)
-	if err := c.handshake.run(); err != nil {
+	if err := c.readContained(c.handshake.run); err != nil {
 		c.cleanUp(err)
 		return
 	}
@@ -152,7 +152,7 @@ func (c *client) serve() {
 // Resume handles the client's packets until the connection ends, or rests because it is silent.
 func (c *client) Resume() {
 	for {
-		err := c.receive()
+		err := c.readContained(c.receive)
 		if !errors.Is(err, netio.ErrSilent) {
 			c.cleanUp(err)
 			return
@@ -168,6 +168,7 @@ func (c *client) Resume() {
 // cleanUp ends the connection and releases its resources. The reader calls it, or another goroutine
 // if the reader is stuck in a hook.
 func (c *client) cleanUp(err error) {
+	defer c.exitOnPanic()
 	defer c.broker.leave(c)
 	defer c.cancel()
 
@@ -205,6 +206,7 @@ type input struct {
 	submitted bool  // a command other than CONNECT has been submitted
 	packet    int32 // bytes of the current packet that count against the user's PoolIncomingBytes
 
+	current    mqtt.Packet    // the packet that is being handled, or nil; for the report of a bug
 	call       *hookcall.Call // reused for hook calls; nil before the first call
 	lastExpiry *uint32        // the session expiry interval in DISCONNECT; nil if it had none
 }

@@ -92,7 +92,7 @@ func (c *client) end(err error) {
 			c.broker.departures.Wait(c.broker.quit, c.streamKey, 0)
 		}
 	}
-	c.helpers.Go(func() { c.hangUp(sentDisconnect) })
+	c.goVital(func() { c.hangUp(sentDisconnect) })
 	if !c.submitEnd(sendsWill(err)) && c.endMatters {
 		c.endWaiter.ordered.Raise()
 	}

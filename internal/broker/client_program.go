@@ -209,7 +209,7 @@ func (pub *publisher) reportUnordered(token effect.Token, code mqtt.ReasonCode) 
 	traceRefused(token, to.code)
 	if f, p := trackedBy(token); p != nil && p.setResult(f, to) {
 		// Fails only if the node has stopped.
-		_ = pub.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() })
+		_ = pub.client.withState(func(*replica.Machine) { p.reportResults() })
 	}
 	return to.code
 }

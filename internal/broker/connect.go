@@ -128,7 +128,7 @@ func (h *handshake) run() error {
 		c.leaveGroups()
 	}
 	if ended := c.endedClaims(); ended != nil {
-		c.helpers.Go(ended.tellLater)
+		c.goHelper(ended.tellLater)
 	}
 
 	if !movedAt.IsZero() && c.limitsRate() {

@@ -152,7 +152,7 @@ func (h *handshake) startClean(cmd *command.Connect) bool {
 	}
 
 	stored := true
-	err := c.broker.config.State.Do(func(m *replica.Machine) { stored = m.Stored(c.id) })
+	err := c.withState(func(m *replica.Machine) { stored = m.Stored(c.id) })
 	if err != nil || stored {
 		return false
 	}

@@ -69,7 +69,7 @@ const elsewhereGrace = 500 * time.Millisecond
 func (h *handshake) awaitElsewhere() {
 	c := h.client
 	var ended pace.Signal
-	err := c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) })
+	err := c.withState(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) })
 	if err != nil || ended == nil {
 		return
 	}

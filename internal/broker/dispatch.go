@@ -71,6 +71,10 @@ type dispatcher struct {
 
 	waiting waitingPublishes // the clients' goroutines use it too
 
+	// For the report of a bug: the current result, and the client that was served last for it.
+	result  *effect.Result
+	serving *client
+
 	tracked *trackedPublish   // the current publish, if traced, delivered early, or sent by an embedding program
 	traced  trace.Publication // the message being delivered, while a trace is on
 
@@ -115,6 +119,8 @@ const wakeEvery = 8192
 // Applied handles results of the stream. The node calls it on its apply goroutine. It never waits
 // for a client, and keeps no reference to the results, except to their messages.
 func (d *dispatcher) Applied(results []effect.Result) {
+	defer d.endResults()
+
 	d.now = d.broker.elapsed()
 	d.lastIndex.Store(d.machine.Index())
 	d.sessionLimit.Store(int64(d.machine.Limits().Queue))
@@ -127,6 +133,7 @@ func (d *dispatcher) Applied(results []effect.Result) {
 		}
 
 		r := &results[i]
+		d.beginResult(r)
 		d.clock.time = r.Time
 		d.clock.gaps = r.Gaps
 		if r.Own && d.broker.lastOwn.Load() != d.now {
@@ -177,6 +184,7 @@ func (d *dispatcher) Applied(results []effect.Result) {
 			runtime.Gosched()
 		}
 	}
+	d.beginResult(nil)
 
 	d.broker.throttle.Published.Store(d.published)
 	d.followTrust()
@@ -265,6 +273,7 @@ func (d *dispatcher) clientOf(e *effect.Effect) *client { return d.clientNamed(e
 
 func (d *dispatcher) clientNamed(id string, conn command.Conn) *client {
 	if c := d.byID[id]; c != nil && c.routes.name == conn {
+		d.serving = c
 		return c
 	}
 	return nil
@@ -336,6 +345,7 @@ func (d *dispatcher) deliverToHits(m *command.Message, at position, now int64) {
 
 	var positioned []byte // the message's properties with its position added
 	for _, c := range d.hits {
+		d.serving = c
 		h := &c.routes.hit
 		if h.gotEarly && c.routes.snapshots == 0 { // during a snapshot, the client needs the ordered copy too
 			continue

@@ -14,7 +14,7 @@
 //	broker, config  the Broker, its listeners, its table of connections and its settings
 //	level           which features the state machine's level has
 //	client          one connection: its state, last answers, end and log lines; the cause of its end,
-//	                and whether that repeats; clients of an embedding program
+//	                and whether that repeats; panics in its work; clients of an embedding program
 //	connect         CONNECT: checks, takeover, waiting for a starting node, its mark and verdict,
 //	                admission, withdrawal, resuming a session, redirection
 //	auth            logins, authentication methods (AUTH), permissions, denials, bans, offences

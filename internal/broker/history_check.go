@@ -92,7 +92,7 @@ func (r *resumption) check(w replica.Window) {
 	c.recordLoss(loss.MessageErased, erased)
 	c.recordLoss(loss.HistoryForged, forged)
 
-	_ = c.broker.config.State.Do(func(*replica.Machine) { r.queue(w) }) // fails only if the node has stopped
+	_ = c.withState(func(*replica.Machine) { r.queue(w) }) // fails only if the node has stopped
 }
 
 // checkBacklog asks the members about the deliveries from a backlog that this node's history lacks,
@@ -104,7 +104,7 @@ func (r *resumption) checkBacklog(w replica.Window, verdicts []error) error {
 	}
 
 	var backlog replica.Backlog
-	err := c.broker.config.State.Do(func(m *replica.Machine) { backlog = c.backlogIn(m) })
+	err := c.withState(func(m *replica.Machine) { backlog = c.backlogIn(m) })
 	if !backlog.Exists && !backlog.Wanted {
 		return err
 	}

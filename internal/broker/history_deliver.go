@@ -24,7 +24,7 @@ const nearIndexes = 4096
 func (h *historyReader) queue() {
 	messages, to := h.nextMessages()
 	entries := h.entries(messages)
-	_ = h.client.broker.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
+	_ = h.client.withState(func(*replica.Machine) { // fails only if the node has stopped
 		if r := &h.client.routes; slices.Equal(r.reading, h.reading) {
 			h.push(messages, entries)
 			h.reading = h.reading.Moved(to)

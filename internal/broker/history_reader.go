@@ -229,7 +229,7 @@ func (c *client) backlogIn(m *replica.Machine) replica.Backlog {
 // the history.
 func (h *historyReader) refresh() bool {
 	c := h.client
-	err := c.broker.config.State.Do(func(m *replica.Machine) {
+	err := c.withState(func(m *replica.Machine) {
 		var reading replica.Reading
 		reading, h.version = c.reading(m)
 		if !slices.Equal(reading, h.reading) {

@@ -165,7 +165,7 @@ func (h *handshake) needsUsualSpelling() (needs bool) {
 	defer c.source.TakeTurn() // the hook for the will may run only in a turn
 
 	usual = h.userSecrecy.show(usual, credential)
-	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+	_ = c.withState(func(m *replica.Machine) { // fails only if the node has stopped
 		a := m.ViewAccount(account.UserNamed(usual))
 		hasQuota := a.Quota != limit.AllAmounts(command.NoQuota) || a.AtLimit != command.DropNew
 

@@ -201,5 +201,5 @@ func (o *outbox) submit(cmd command.Command, token effect.Token) (submitted bool
 // startHelper runs f on a goroutine of the client, if the client is connected. The lock makes sure
 // that the connection's end waits for it.
 func (o *outbox) startHelper(f func()) {
-	o.whileConnected(func() { o.client.helpers.Go(f) })
+	o.whileConnected(func() { o.client.goHelper(f) })
 }

@@ -52,6 +52,7 @@ func (o *outbox) disconnect(why *cause.Cause, detail string, last mqtt.Disconnec
 // finish starts to close the connection, or returns false if it is closing already. The function
 // last appends the final packet.
 func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
+	defer o.client.exitOnPanic()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.phase == closing {

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"strings"
+
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -156,8 +158,22 @@ func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue strin
 	return o.check(e, queue)
 }
 
-// check is withholds for an entry that has its trace already. Any goroutine may call it.
+// check is withholds for an entry that has its trace already. Any goroutine may call it, without mu.
+// A bug in the checks closes the client, whose queue then takes nothing.
 func (o *outbox) check(e *session.Entry[outgoing], queue string) (why loss.Reason, withheld bool) {
+	c, topic := o.client, e.Message.message.Topic
+
+	// Most deliveries need no check, and this saves them several calls.
+	plainClient := c.maxPacket == 0 && !c.checkDeliveries.Load() && !c.broker.config.StrictText
+	if plainClient && queue == "" && !e.Retain && !strings.HasPrefix(topic, "$") {
+		return 0, false
+	}
+
+	c.closeOnPanic(topic, func() { why, withheld = o.runChecks(e, queue) })
+	return why, withheld
+}
+
+func (o *outbox) runChecks(e *session.Entry[outgoing], queue string) (why loss.Reason, withheld bool) {
 	c := o.client
 	if !c.mayGet(e.Message.message, queue) {
 		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")

@@ -84,7 +84,7 @@ func (o *outbox) delayAnswer(p mqtt.Packet, confirmed <-chan struct{}) bool {
 	u.answers.waiting.Push(a)
 	u.answers.bytes += a.size
 	if first {
-		c.helpers.Go(func() { o.sendDelayed(a) })
+		c.goHelper(func() { o.sendDelayed(a) })
 	}
 	return true
 }

@@ -25,7 +25,7 @@ func (o *outbox) delayConnack(confirmed <-chan struct{}) {
 
 	o.writing = true
 	o.blocked = true
-	c.helpers.Go(func() {
+	c.goVital(func() {
 		c.awaitConfirmation(confirmed)
 		o.write()
 	})

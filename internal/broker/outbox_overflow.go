@@ -116,7 +116,7 @@ func (o *outbox) postponeGap() {
 		o.reportDue()
 		if !r.owesGap {
 			r.owesGap = true
-			c.helpers.Go(r.closeIfSilent)
+			c.goHelper(r.closeIfSilent)
 		}
 	})
 }

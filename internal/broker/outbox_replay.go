@@ -18,7 +18,7 @@ func (o *outbox) continueReplay(r *replay) error {
 	}
 
 	c := o.client
-	return c.broker.config.State.Do(func(m *replica.Machine) {
+	return c.withState(func(m *replica.Machine) {
 		if r.resumes {
 			c.resumed.reached()
 			return

@@ -55,7 +55,7 @@ func (o *outbox) reportDue() {
 		o.report()
 	case !o.delayed:
 		o.delayed = true
-		o.client.helpers.Go(func() { o.reportAfter(wait) })
+		o.client.goHelper(func() { o.reportAfter(wait) })
 	}
 }
 

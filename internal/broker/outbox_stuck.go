@@ -60,6 +60,8 @@ func (o *outbox) checkAcksLater(silence time.Duration) {
 // something since the last check.
 func (o *outbox) checkAcks(silence time.Duration) {
 	c := o.client
+	defer c.exitOnPanic()
+
 	state := c.broker.config.State
 	stalled := state.Stalled() // the client may be waiting for the cluster
 	jobsWait := false

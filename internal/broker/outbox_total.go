@@ -309,7 +309,7 @@ func (o *outbox) abandon(s *session.Session[outgoing]) {
 		return
 	}
 
-	c.helpers.Go(func() {
+	c.goVital(func() {
 		c.recordLostSession(s, slow)
 		var left queueCost
 		for e := range s.Counted() {

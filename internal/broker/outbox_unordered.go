@@ -221,7 +221,7 @@ func (o *outbox) abandonUnordered() {
 
 	left := u.queue.entries
 	u.queue.entries = container.FIFO[unorderedEntry]{}
-	c.helpers.Go(func() {
+	c.goVital(func() {
 		c.broker.unordered.index.removeClient(c)
 		o.awaitWriter() // it may still read a parcel whose last entry is left
 

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/util/panics"
 )
 
 const (
@@ -32,6 +33,10 @@ type output struct {
 	now    int64     // when batch was taken
 	cost   queueCost // the bytes to release from the queue limits once batch is written
 
+	// For the handling of a bug.
+	position int  // of the message in batch that send is at
+	encoding bool // that message is being encoded, so buf has only whole packets, and none is half sent
+
 	// noSession means that the client is not connected, so there are only control packets. While an
 	// AUTH is written, the handshake may be setting the client's quota and observer, so the writer
 	// must not read them.
@@ -47,6 +52,7 @@ func (o *output) release() {
 	}
 	o.packet = mqtt.Publish{}
 	o.replay = nil
+	o.encoding = false
 	outputs.Put(o)
 }
 
@@ -81,7 +87,14 @@ func (o *outbox) hasOutput() bool {
 // write is the writer goroutine. It ends when there is nothing left to send.
 func (o *outbox) write() {
 	out := outputs.Get().(*output)
-	defer out.release()
+	if bug := o.client.contain(func() { o.writeBatches(out) }); bug != nil {
+		o.closeAfterBug(bug, out)
+		return // the output may be in any state, so it is not used again
+	}
+	out.release()
+}
+
+func (o *outbox) writeBatches(out *output) {
 	for o.gather(out) {
 		err := o.send(out)
 		if err != nil {
@@ -113,6 +126,7 @@ func (o *outbox) gather(out *output) bool {
 	}
 
 	out.batch = out.batch[:0]
+	out.position = 0
 	out.replay = nil
 	for o.phase == connected && len(out.batch) < writeBatch && out.replay == nil {
 		// Pop writes straight into the next element, which joins the batch unless it is a mark.
@@ -165,6 +179,7 @@ func (o *outbox) send(out *output) error {
 	sent := uint64(0)
 	for i := range out.batch {
 		s := &out.batch[i]
+		out.position = i
 		switch {
 		case s.Expired:
 			c.broker.counters.Expired.Add(1)
@@ -180,6 +195,7 @@ func (o *outbox) send(out *output) error {
 			continue
 		}
 
+		out.encoding = true
 		o.packet(&out.packet, s, out.now)
 		if len(out.packet.Forward) > 0 {
 			c.broker.unordered.removeForgedMark(&out.packet, s.Message.extras)
@@ -189,6 +205,7 @@ func (o *outbox) send(out *output) error {
 		// Large properties and payloads are written straight from the message. Otherwise each slow
 		// client would hold a copy of a message that the limit on all queues counts only once.
 		out.buf = out.packet.AppendHead(out.buf, c.version)
+		out.encoding = false
 
 		// The properties are the last bytes that AppendHead added.
 		if properties := out.packet.Forward; len(properties) > writeBuffer {
@@ -299,4 +316,53 @@ func (o *outbox) closeAfterError(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.control = nil
+}
+
+// closeAfterBug closes the connection and ends the writer after a panic. If a message could not be
+// encoded, the client still gets the packets before it, and a DISCONNECT.
+func (o *outbox) closeAfterBug(bug *panics.Error, out *output) {
+	c := o.client
+	defer c.exitOnPanic()
+
+	c.reportBug(bug, out.topic())
+	c.close(cause.Bug)
+	traceUnsent(out.batch[min(out.position, len(out.batch)):])
+	if !out.noSession {
+		c.broker.queued.release(c.userQuota, &out.cost)
+	}
+
+	if out.encoding {
+		out.buf = append(out.buf, o.takeControl()...)
+		c.contain(func() { _ = o.flush(out, nil) }) // the connection ends, whatever the outcome
+	}
+	o.abandonWriter()
+}
+
+// topic returns the topic of the message that send is at, or "".
+func (o *output) topic() string {
+	if o.position >= len(o.batch) || o.batch[o.position].Message.message == nil {
+		return ""
+	}
+	return o.batch[o.position].Message.message.Topic
+}
+
+func (o *outbox) takeControl() (control []byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	control, o.control = o.control, nil
+	return control
+}
+
+// abandonWriter ends the writer of a closing connection, and drops what is unsent.
+func (o *outbox) abandonWriter() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	if u := o.client.unordered.Load(); u != nil {
+		o.releaseWritten(&u.queue)
+	}
+	o.control = nil
+	o.leaving = 0
+	o.writing = false
+	o.change.Broadcast()
 }

@@ -221,7 +221,7 @@ func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
 		return
 	}
 
-	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+	_ = c.withState(func(m *replica.Machine) { // fails only if the node has stopped
 		if first := m.FirstAnswer(c.routes.name, &in.Instructions, in.resent); first != nil {
 			in.verdict = repetitionOf(first, &c.broker.drops)
 		}

@@ -48,7 +48,7 @@ func (b *backlog) add(p postponed) {
 	b.waiting = append(b.waiting, p)
 	b.resize(p.size)
 	if len(b.waiting) == 1 {
-		b.client.helpers.Go(func() { b.run(p) })
+		b.client.goVital(func() { b.run(p) })
 	}
 }
 

@@ -86,7 +86,7 @@ func (pub *publisher) deliverEarly(f *trackedPublish) error {
 	}
 
 	c.source.Pause()
-	return c.broker.config.State.Do(func(*replica.Machine) { c.broker.deliverWaiting() })
+	return c.withState(func(*replica.Machine) { c.broker.deliverWaiting() })
 }
 
 // watchForStalls delivers what was published before the node noticed a stall, even if nothing is

@@ -397,7 +397,7 @@ func (e willRefusal) Unwrap() error { return benignError(e) }
 // must be able to delete it.
 func (c *client) stillRetained(name string) (found bool) {
 	c.source.Pause()
-	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+	_ = c.withState(func(m *replica.Machine) { // fails only if the node has stopped
 		m.Retained(name, "", func(replica.Retained) bool {
 			found = true
 			return false

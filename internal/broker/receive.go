@@ -38,7 +38,9 @@ func (c *client) receive() error {
 		}
 		c.source.Woken = false
 
+		c.input.current = packet
 		err = c.handle(packet)
+		c.input.current = nil
 		if s := c.publisher.slowed.Load(); s != nil {
 			err = s.handled(err)
 		}

@@ -113,6 +113,7 @@ var closedSenders = map[*cause.Cause]returning{
 		config: withPublishHook(func() error { return errors.New("no") }), then: sendsTo("a", 1), only: mqtt.V311,
 	},
 	cause.Hook:        {config: withPublishHook(func() error { panic("bug") }), then: sendsTo("a", 1)},
+	cause.Bug:         {config: broker.Config{Admit: admitsAllBut("a")}, then: sendsTo("a", 1)},
 	cause.Instruction: {then: sendsTo("$foxmq/delay/soon/a", 1), detail: "SECONDS"},
 	cause.PublishNoRoom: {only: mqtt.V311, then: func(p *peer) {
 		p.kit.loseNext()

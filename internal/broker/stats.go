@@ -76,6 +76,9 @@ type statsOf[Gauge, Counter, Histogram any] struct {
 
 	UnreadUploads    Counter // times that a slowed client had sent more at QoS 0 than is read ahead
 	LastUnreadUpload string  `json:",omitempty"` // the client of the last one
+
+	Bugs    Counter // panics in the work for a client, which have closed only that client
+	LastBug string  `json:",omitempty"` // the client and the place of the last one
 }
 
 // Stats returns the counters. They are read one by one, not at one moment.
@@ -95,6 +98,9 @@ func (b *Broker) Stats() Stats {
 	}
 	if last := b.lastUnread.Load(); last != nil {
 		s.LastUnreadUpload = *last
+	}
+	if last := b.lastBug.Load(); last != nil {
+		s.LastBug = *last
 	}
 	return s
 }

@@ -119,7 +119,7 @@ func (t *taker) queueLater() {
 	pause := t.pause.Next()
 	c.outbox.startHelper(func() {
 		if pace.Sleep(c.ctx, pause) {
-			_ = c.broker.config.State.Do(func(*replica.Machine) { t.queue() }) // fails only if the node has stopped
+			_ = c.withState(func(*replica.Machine) { t.queue() }) // fails only if the node has stopped
 		}
 	})
 }

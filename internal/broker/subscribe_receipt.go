@@ -61,7 +61,7 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 
 	// Only the goroutine that applies ordered commands may add to the count of bytes in all
 	// clients' queues (queueTotal).
-	return c.broker.config.State.Do(func(*replica.Machine) {
+	return c.withState(func(*replica.Machine) {
 		c.outbox.push(&e)
 		c.broker.queued.flush()
 		c.outbox.wake()

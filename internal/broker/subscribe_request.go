@@ -209,7 +209,7 @@ func (c *client) perform(r *request, steps requestSteps) error {
 	}
 
 	for left := filterChunks(r.local, steps.filter); len(left) > 0; left = left[1:] {
-		err := c.broker.config.State.Do(func(m *replica.Machine) {
+		err := c.withState(func(m *replica.Machine) {
 			if !mixed {
 				r.holdMessages()
 			}

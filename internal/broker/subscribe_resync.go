@@ -276,7 +276,7 @@ func (c *client) reportStale(state *resync) {
 func (c *client) sendNotices(state *resync) {
 	for {
 		var due []string
-		_ = c.broker.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
+		_ = c.withState(func(*replica.Machine) { // fails only if the node has stopped
 			due = state.takeDue()
 			for _, asked := range due {
 				c.broker.tell(c, staleNotice(asked))

@@ -89,7 +89,7 @@ func (c *client) historyReading() (reading replica.Reading, err error) {
 	// Earlier requests may still change the subscriptions.
 	_ = c.awaitSnapshots(0) // fails only if the connection is closing
 	c.source.Pause()
-	err = c.broker.config.State.Do(func(m *replica.Machine) { reading, _ = c.reading(m) })
+	err = c.withState(func(m *replica.Machine) { reading, _ = c.reading(m) })
 	return reading, err
 }
 
@@ -260,7 +260,7 @@ func (end *replayEnd) postpone(d *dispatcher, c *client) {
 		if !pace.Sleep(c.ctx, refreshInterval) {
 			return
 		}
-		_ = c.broker.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
+		_ = c.withState(func(*replica.Machine) { // fails only if the node has stopped
 			end.queue(d, c)
 			d.wakeAll()
 		})

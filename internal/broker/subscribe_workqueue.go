@@ -93,7 +93,7 @@ func (r *request) catchUp() {
 func (c *client) matchQueue(s *mqtt.Subscription, name, filter string) (exists bool, err error) {
 	c.source.Pause()
 	var queue replica.QueueView
-	err = c.broker.config.State.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) })
+	err = c.withState(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) })
 
 	switch {
 	case err != nil:

@@ -21,6 +21,13 @@ var stuckKinds = []kind{{
 	remedy: "let it acknowledge every job, or give the queue an ack-deadline; if jobs take that long, add workers",
 	find:   func(l *check) { l.stuckClients(true) },
 }, {
+	name: "client_bug", alert: "FoxMQClientBug", severity: inspect.Warning,
+	title:  "a bug in foxmq has closed a client",
+	remedy: "report the stack that the log has; if a waiting message causes it, remove the client's session",
+	find: func(l *check) {
+		l.report(l.growth("", l.Broker.Bugs) > 0, "", "%s", withCause(l.kind.title, l.Broker.LastBug))
+	},
+}, {
 	name: "claim_vacant", alert: "FoxMQClaimVacant", severity: inspect.Warning, cluster: true,
 	title:  "clients wait for a claim whose last holder has a long lease",
 	remedy: "foxmq claims lists it; once that holder has stopped or is fenced, run foxmq claims --release NAME",

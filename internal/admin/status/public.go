@@ -31,6 +31,7 @@ func (s *Status) Public() Status {
 
 	hide(&public.Broker.LastUnsafeText, publicText(s.Broker.LastUnsafeText))
 	hide(&public.Broker.LastUnreadUpload, publicText(s.Broker.LastUnreadUpload))
+	hide(&public.Broker.LastBug, publicText(s.Broker.LastBug))
 	hide(&public.Unordered.Mesh.LastDrop, publicText(s.Unordered.Mesh.LastDrop))
 
 	public.Problems = slices.Clone(s.Problems)

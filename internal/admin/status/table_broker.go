@@ -126,6 +126,7 @@ var brokerMetrics = []metric{
 		"broker_unproven_holders_total",
 		"Holders of claims that were closed because this node lost contact with the cluster.",
 	},
+	{"Broker.Bugs", "broker_bugs_total", "Times that a client was closed because the work for it had met a bug."},
 	{
 		"Broker.UnreadUploads",
 		"broker_unread_uploads_total",

@@ -186,6 +186,11 @@ var (
 		Text:   "a hook of the embedding program has panicked, hung or returned something invalid",
 		Remedy: "correct the hook; the log has the details",
 	})
+	Bug = define(Cause{
+		Name: "bug", Code: mqtt.ImplementationSpecificError,
+		Text:   "the node has met a bug in foxmq while it served the client",
+		Remedy: "report the stack that the log has; if a waiting message causes it, remove the session",
+	})
 	Memory = define(Cause{
 		Name: "no_memory", Code: mqtt.QuotaExceeded,
 		Text:   "the node is running out of memory or disk space",

@@ -17,6 +17,8 @@ type Error struct {
 	Cause string // the panic's text, or the type of a value that is neither a string nor an error
 	Place string // the file and line that panicked
 	Stack string // in the format of the runtime, but without the arguments
+
+	Functions []string // the names of the functions in Stack, the innermost first
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("panic at %s: %s", e.Place, e.Cause) }
@@ -35,8 +37,9 @@ func Catch(f func()) (caught *Error) {
 
 // Recovered describes a value that recover has returned. The deferred function must call it directly.
 func Recovered(value any) *Error {
-	place, stack := trace()
-	return &Error{Cause: describe(value), Place: place, Stack: stack}
+	e := &Error{Cause: describe(value)}
+	e.trace()
+	return e
 }
 
 func describe(value any) string {
@@ -48,7 +51,7 @@ func describe(value any) string {
 }
 
 // trace describes the calls that have led to the panic.
-func trace() (place, stack string) {
+func (e *Error) trace() {
 	const own = 4 // runtime.Callers, trace, Recovered and the deferred function
 	var callers [maxFrames]uintptr
 	count := runtime.Callers(own, callers[:])
@@ -62,10 +65,11 @@ func trace() (place, stack string) {
 			continue
 		}
 
-		if place == "" {
-			place = fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
+		if e.Place == "" {
+			e.Place = fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
 		}
+		e.Functions = append(e.Functions, frame.Function)
 		fmt.Fprintf(&text, "%s\n\t%s:%d\n", frame.Function, frame.File, frame.Line)
 	}
-	return place, text.String()
+	e.Stack = text.String()
 }
