@@ -22,7 +22,7 @@
 //	                reasons of refusals, and changes of the rules
 //	receive         the reader's loop, and acknowledgements from the client
 //	publish         PUBLISH on its way into the stream, its instructions (conditions, timers,
-//	                owned values, atomic publishes), and the result that the publisher gets
+//	                owned values, atomic publishes), pauses, and the result that the publisher gets
 //	notice          messages from the cluster to one connection
 //	claim           claims on names; a node that is cut off disconnects their holders
 //	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one

@@ -19,8 +19,8 @@ const maxThrottled = time.Minute
 // errTooFast disconnects a client that does not slow down.
 var errTooFast = cause.TooFast.Wrap(errors.New("the client publishes too fast"))
 
-// slowdown is the state of a client whose publishes wait for a rate limit. Only the reader uses the
-// fields above mu.
+// slowdown is the state of a client whose publishes wait for a rate limit, or wait long for the stream
+// (publish_pause.go). Only the reader uses the fields above mu.
 type slowdown struct {
 	client *client
 	since  int64 // since when the client has continuously exceeded its rate; 0 if it is within its rate
@@ -167,10 +167,11 @@ func (s *slowdown) releaseMemory() {
 }
 
 // outlastsWrites reports whether the client's input is read to its end although a write has
-// failed. With a rate limit, a client can have sent everything and left long before it is read.
+// failed. A slowed client can have sent everything and left long before it is read.
 // Others wait for the end of a claimant or a worker, so these are closed at once.
 func (c *client) outlastsWrites() bool {
-	if c.outbox.isConnected() && c.limitsRate() && c.claiming.Load() == nil && !c.isWorker.Load() {
+	slowed := func() bool { return c.limitsRate() || c.publisher.slowed.Load() != nil }
+	if c.outbox.isConnected() && slowed() && c.claiming.Load() == nil && !c.isWorker.Load() {
 		c.outbox.gone.Store(true)
 	}
 	return c.outbox.gone.Load()

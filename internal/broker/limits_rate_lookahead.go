@@ -48,11 +48,12 @@ type lookahead struct {
 }
 
 // beginLookahead starts a new scan at the current publish, unless an earlier one has covered it.
+// The argument is nil if that publish has passed its checks.
 func (s *slowdown) beginLookahead(p *mqtt.Publish) {
 	if a := &s.ahead; !a.scanned {
 		a.scanned = true
 		a.aliases = nil
-		a.stopped = !s.keepsConnection(*p)
+		a.stopped = p != nil && !s.keepsConnection(*p)
 	}
 }
 

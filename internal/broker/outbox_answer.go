@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"context"
+	"errors"
+
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -11,16 +14,22 @@ import (
 // Receive Maximum is taken by messages that await its PUBREL [MQTT-3.3.4-7].
 var errReceiveMaximum = cause.ReceiveMaximum.Err("")
 
-// isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message.
-// It blocks while too much is unacknowledged or unsent.
-func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
+// errWindowFull means that a publish must wait for the answer to an earlier one.
+var errWindowFull = errors.New("too many publishes have no answer")
+
+// receivePublish passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new
+// message. It blocks while too much is unsent.
+func (o *outbox) receivePublish(p *mqtt.Publish) (fresh bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.phase == connected && (len(o.control) > controlLimit || o.tooManyInflight()) {
+	for o.phase == connected && len(o.control) > controlLimit {
 		o.awaitChange()
 	}
 	if o.phase != connected {
 		return false, errClosing
+	}
+	if o.tooManyInflight() {
+		return false, errWindowFull
 	}
 
 	arrival, err := o.session.Receive(p.PacketID, p.QoS)
@@ -33,6 +42,23 @@ func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
 		o.wakeWriter()
 	}
 	return arrival == session.Fresh, nil
+}
+
+// awaitWindow waits until the cause of errWindowFull is gone, the connection closes, or ctx ends.
+func (o *outbox) awaitWindow(ctx context.Context) error {
+	stop := context.AfterFunc(ctx, func() { o.whileConnected(o.change.Broadcast) })
+	defer stop()
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for o.phase == connected && o.tooManyInflight() {
+		if ctx.Err() != nil {
+			return errClosing
+		}
+		o.wakeWriter()
+		o.change.Wait()
+	}
+	return nil
 }
 
 // tooManyInflight reports whether the client's next publish must wait for the answer to an earlier

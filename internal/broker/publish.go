@@ -40,7 +40,8 @@ type publisher struct {
 	allowed *allowedTopic   // nil until trust.toml has allowed a topic
 	chain   *chain          // nil unless the client is a bridge
 	rate    quota.Rate
-	slowed  atomic.Pointer[slowdown] // nil while the client is within its rate
+	pauses  pauses
+	slowed  atomic.Pointer[slowdown] // nil while the client is within its rate, and is not read ahead
 }
 
 // receive handles a PUBLISH from the client.
@@ -101,7 +102,7 @@ func (pub *publisher) process(p *mqtt.Publish, token effect.Token) error {
 	pub.awaitSubscriptions()
 
 	if p.QoS > 0 {
-		fresh, err := c.outbox.isFresh(p)
+		fresh, err := pub.isFresh(p)
 		switch {
 		case errors.Is(err, errClosing) && pub.isAccepted():
 		case err != nil:
@@ -148,6 +149,22 @@ func (pub *publisher) process(p *mqtt.Publish, token effect.Token) error {
 		return pub.reject(token, r)
 	}
 	return pub.submit(p, direct, token)
+}
+
+// isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message. It
+// pauses the publisher while too many earlier ones have no answer.
+func (pub *publisher) isFresh(p *mqtt.Publish) (fresh bool, _ error) {
+	c := pub.client
+	for {
+		fresh, err := c.outbox.receivePublish(p)
+		if !errors.Is(err, errWindowFull) {
+			return fresh, err
+		}
+
+		if err := pub.pause(p, c.outbox.awaitWindow); err != nil {
+			return false, err
+		}
+	}
 }
 
 // rejection says why a message does not pass checkPublish.
@@ -274,9 +291,8 @@ func (pub *publisher) refuse(token effect.Token, why *cause.Cause, code mqtt.Rea
 }
 
 // submit submits a publish. While the stream is full, publishes at QoS 1 and 2 wait in the
-// client's backlog, from which another goroutine submits them. At QoS 0 reading pauses, because
-// clients take a PINGRESP to mean that such messages were accepted (docs/reference/semantics.md,
-// "Overload").
+// client's backlog, from which another goroutine submits them. At QoS 0 the publisher is paused
+// (docs/reference/semantics.md, "Overload").
 func (pub *publisher) submit(p *mqtt.Publish, direct bool, token effect.Token) error {
 	c := pub.client
 	setMessage(&pub.publish.Message, p)
@@ -379,14 +395,11 @@ func (pub *publisher) enterStream(token effect.Token) error {
 		pub.postpone(token)
 		return nil
 	}
-	ctx := pub.context()
-	c.awaitBacklog(ctx, 0)
-	if ctx.Err() != nil && c.backlog.exceeds(0) {
-		return errClosing
+	if err := pub.pauseForBacklog(0); err != nil {
+		return err
 	}
 	in.postponed = false
-	c.source.Pause()
-	if err := pub.submitUnlessLeaving(ctx, &pub.publish, token); err != nil {
+	if err := pub.pauseToSubmit(token); err != nil {
 		if !c.isLeaving() {
 			return errUnavailable
 		}
@@ -459,8 +472,8 @@ func (pub *publisher) postpone(token effect.Token) {
 		size:     messageSize(m) + cmd.Instructions.Size(),
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
-	c.ReleasePacket(0) // the message is now charged as part of the backlog
-	c.awaitBacklog(pub.context(), c.backlogLimit())
+	c.ReleasePacket(0)                        // the message is now charged as part of the backlog
+	_ = pub.pauseForBacklog(c.backlogLimit()) // the next packet finds the connection closed
 }
 
 // detach copies a message that may point into the read buffer. A message larger than that buffer
