@@ -13,6 +13,8 @@
 // $foxmq/refused/ (deadletter.go) until an operator sends it again (resend.go). suspect.go finds
 // out whether a message or an outage causes a failure. status.go and problems.go report to
 // operators, and operator.go has their commands. expiry.go skips messages that are too old.
+// confirmed.go and rewind.go send again what a remote system has lost. crash.go restarts a bridge
+// after a panic.
 //
 // admit.go refuses clients' messages that loop, or would add to a full backlog. On a follower, that
 // is all that this package does.
@@ -30,6 +32,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -118,6 +121,7 @@ type Bridges struct {
 
 	trust    atomic.Pointer[replica.Trust]
 	keptFrom atomic.Uint64 // no bridge needs the history before this index; see releaseOldest
+	rewinds  rewindHolds
 
 	created     time.Time     // Config.Started on the steady clock
 	incarnation uint64        // this node's latest in the stream; only Observe uses it
@@ -158,7 +162,8 @@ func (b *Bridges) Observe(m *replica.Machine) uint64 {
 	if b.follows() || view.Held == 0 {
 		return 0
 	}
-	return max(view.Held, b.keptFrom.Load())
+	held := max(view.Held, b.keptFrom.Load())
+	return min(held, cmp.Or(b.rewinds.first.Load(), held))
 }
 
 // administers reports whether trust.toml lets this node run and steer bridges.

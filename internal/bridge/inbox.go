@@ -77,7 +77,11 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	taken := time.Now()
 	commands := make([]command.Command, 0, len(messages))
 	for i := range messages {
-		cmd := in.command(&messages[i])
+		var cmd *command.Import
+		convert := func() error { cmd = in.command(&messages[i]); return nil }
+		if err := in.guard(messages[i].Topic, convert); err != nil {
+			return err
+		}
 		if cmd == nil {
 			continue
 		}

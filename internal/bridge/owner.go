@@ -16,7 +16,6 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/bridges"
 	"github.com/foxmq/foxmq/internal/replica/command"
-	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -26,14 +25,18 @@ const (
 	retryJitter  = 0.25
 	maxLate      = 2    // this many late lease renewals in a row end the term; one is normal after a loss of quorum
 	idleStride   = 1024 // after this many stream indexes with nothing to send, the position is stored anyway
+
+	// A note is stored whole with the position. For each of its bytes, the owner waits this long.
+	notePause = 50 * time.Microsecond
 )
 
 var (
-	errDeposed = errors.New("the other members have declared this node dead, or it is no administrator any more")
-	errSlow    = errors.New("this node's commands take longer to be ordered than its lease lasts; raise --node-timeout")
-	errChanged = errors.New("the bridge was changed or removed")
-	errPaused  = errors.New("the bridge is paused")
-	errLapsed  = errors.New(
+	errDeposed  = errors.New("the other members have declared this node dead, or it is no administrator any more")
+	errSlow     = errors.New("this node's commands take longer to be ordered than its lease lasts; raise --node-timeout")
+	errChanged  = errors.New("the bridge was changed or removed")
+	errPaused   = errors.New("the bridge is paused")
+	errLongNote = errors.New("the bridge reads too many topics or streams; divide them among several bridges")
+	errLapsed   = errors.New(
 		"the owner's lease has expired, because its commands are not ordered within half of --node-timeout")
 )
 
@@ -51,6 +54,13 @@ type owner struct {
 	deadLetters deadLetterUsage
 	lastUndated uint64 // see Bridges.lastUndated
 
+	rules         string // see connector.Bridge.RulesHash
+	confirmations confirmations
+	noting        chan struct{} // a lock, held from reading the replicated note until a new one is ordered
+
+	abort   context.CancelFunc // ends the term
+	crashed atomic.Bool
+
 	dialing atomic.Pointer[time.Time] // when the present attempt to connect began; nil if there is none
 
 	// For a clean bridge: the first index after the present connection was made, or 0 without one.
@@ -62,6 +72,7 @@ type owner struct {
 	health    remoteHealth
 	ahead     lookAhead
 	committed targetPositions
+	rewind    *rewind   // nil unless one is under way
 	notBefore time.Time // the remote system has asked for no traffic until then
 }
 
@@ -73,6 +84,16 @@ func (r *runner) newOwner(s *bridges.Bridge, claimed time.Time) *owner {
 		partial: partialProblems{causes: map[string]string{}},
 	}
 	o.lastUndated = r.bridges.lastUndated()
+	o.rules = r.plan.RulesHash()
+	o.confirmations.value, _ = splitNote(s.Note)
+	o.noting = make(chan struct{}, 1)
+	o.abort = func() {}
+
+	// Small batches let the records before a harmful one pass, and show its topic.
+	if r.crashes.recent() != "" {
+		o.batchSize = 1
+	}
+
 	o.window.perKey = r.plan.Traits.Window
 	o.renewed.Store(&claimed)
 	return o
@@ -89,18 +110,28 @@ func (o *owner) leased() bool {
 // ctx has ended). Before it returns, it submits a command that gives the bridge up. That uses the
 // context `alive`, which must therefore outlive ctx.
 func (o *owner) run(ctx, alive context.Context) error {
+	ctx, o.abort = context.WithCancel(ctx)
+	defer o.abort()
+	defer o.bridges.rewinds.set(o.spec.Name, 0)
+
 	group, working := errgroup.WithContext(ctx)
-	group.Go(func() error { return o.renew(working) })
-	group.Go(func() error { return o.connect(working, alive) })
-	group.Go(func() error { o.watchDeadLetters(working); return nil })
+	start := func(f func() error) { group.Go(func() error { return o.guard("", f) }) }
+	start(func() error { return o.renew(working) })
+	start(func() error { return o.connect(working, alive) })
+	start(func() error { o.watchDeadLetters(working); return nil })
 	if o.spec.Sends {
-		group.Go(func() error { return o.read(working) })
-		group.Go(func() error { o.count(working); return nil })
+		start(func() error { return o.read(working) })
+		start(func() error { o.count(working); return nil })
 	}
 	err := group.Wait()
+	if o.crashed.Load() {
+		err = errCrashed
+	}
+
 	yielding, cancel := context.WithTimeout(alive, grace)
 	defer cancel()
 	position, _ := o.window.progress()
+	o.storeConfirmed(yielding, position)
 	o.steer(yielding, command.SteerBridge{Action: command.Yield, Term: o.term, Index: position})
 	return err
 }
@@ -118,16 +149,20 @@ func (o *owner) renew(ctx context.Context) error {
 		if s.Term != o.term {
 			return errDeposed
 		}
-		o.window.skip(connector.RecordID{Index: s.Position})
+		o.follow(s)
+		o.holdHistory()
 		o.countExpired(o.window.dropOverdue(o.overdue))
 		if gap := o.window.firstGap(s.Position); gap.Last > 0 {
 			o.steer(ctx, command.SteerBridge{Action: command.Skip, Index: gap.Last + 1, Cause: command.Gone})
 		}
 		position, finished := o.window.progress()
 		moved := position > s.Position && (finished > reported || o.farApart(s.Position, position))
-		if now := time.Now(); moved || now.Sub(*o.renewed.Load()) > o.lease/4 {
+		now := time.Now()
+		waited := now.Sub(*o.renewed.Load())
+		rested := !o.plan.Traits.Commits || waited > time.Duration(len(s.Note))*notePause
+		if moved && rested || waited > o.lease/4 {
 			reported = finished
-			if o.steer(ctx, command.SteerBridge{Action: command.Advance, Term: o.term, Index: position}) {
+			if o.advance(ctx, position) {
 				o.renewed.Store(&now)
 				late++
 				if o.leased() {
@@ -140,6 +175,12 @@ func (o *owner) renew(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// advance stores the position and renews the lease. It reports whether that has taken effect.
+func (o *owner) advance(ctx context.Context, position uint64) bool {
+	return o.storeConfirmed(ctx, position) ||
+		o.steer(ctx, command.SteerBridge{Action: command.Advance, Term: o.term, Index: position})
 }
 
 // farApart reports whether the stored position (ordered) is so far behind the real one (reached)
@@ -167,8 +208,10 @@ func (o *owner) connect(ctx, alive context.Context) error {
 		conn, err := dial(ctx, o.leased)
 		o.dialing.Store(nil)
 		if err == nil {
-			o.noteConnection()
-			err = o.exchange(current, alive, conn)
+			err = o.guard("", func() error {
+				o.noteConnection()
+				return o.exchange(current, alive, conn)
+			})
 			o.connectedFrom.Store(0)
 			conn.Close()
 		}
@@ -196,7 +239,8 @@ func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error 
 	defer cancel()
 	in := &inbox{owner: o}
 	if len(o.plan.In) > 0 || o.plan.Traits.Replies || o.plan.Traits.Watches {
-		receiving.Go(func() { fail(conn.Receive(finishing, in)) })
+		receive := func() error { return conn.Receive(finishing, in) }
+		receiving.Go(func() { fail(o.guard("", receive)) })
 	}
 	fail(o.send(ctx, finishing, conn))
 	in.close()
@@ -221,23 +265,6 @@ func (o *owner) Level() (current uint64) {
 	return current
 }
 
-// Get implements connector.Note.
-func (o *owner) Get() string { return o.state().Note }
-
-// Set implements connector.Note.
-func (o *owner) Set(ctx context.Context, text string) error {
-	cmd := &command.SteerBridge{Name: o.spec.Name, Action: command.Remember, Term: o.term, Note: text}
-	outcome, _ := o.bridges.order(ctx, cmd) // fails only when ctx ends, or this node is deposed
-
-	switch outcome {
-	case effect.Applied:
-		return nil
-	case effect.Full:
-		return ErrMemory
-	}
-	return cmp.Or(ctx.Err(), errDeposed)
-}
-
 // errNewSecrets wraps errPaused, so that the reconnection does not count as a failure.
 var errNewSecrets = fmt.Errorf("%w to read its secrets again", errPaused)
 
@@ -247,7 +274,7 @@ var errNewSecrets = fmt.Errorf("%w to read its secrets again", errPaused)
 func (o *owner) untilSecretsChange(ctx context.Context) (context.Context, func()) {
 	ctx, end := context.WithCancelCause(ctx)
 	loaded := connector.Fingerprint(o.cfg.SecretsDir, o.plan.Connector)
-	go func() {
+	go o.supervise(ctx, func(ctx context.Context) {
 		for pace.Sleep(ctx, time.Second) {
 			if connector.Fingerprint(o.cfg.SecretsDir, o.plan.Connector) != loaded && o.checkFit() == nil {
 				o.log.Info("bridge's secrets have changed; connecting again")
@@ -255,6 +282,6 @@ func (o *owner) untilSecretsChange(ctx context.Context) (context.Context, func()
 				end(errNewSecrets)
 			}
 		}
-	}()
+	})
 	return ctx, func() { end(nil) }
 }

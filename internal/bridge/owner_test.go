@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,5 +158,11 @@ func TestALostSessionReachesTheLog(t *testing.T) {
 	}
 	if logs.FilterFieldKey("remedy").Len() != 1 {
 		t.Errorf("the warnings are %v", logs.All())
+	}
+
+	o.lease = time.Hour
+	var s Status
+	if o.describe(&s); !s.Failing || !strings.Contains(s.Problem, "lost the session") {
+		t.Errorf("the status has the problem %q", s.Problem)
 	}
 }

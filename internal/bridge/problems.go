@@ -126,15 +126,42 @@ func (o *owner) ReportLoss(subject string, count uint64) {
 	if count > 0 {
 		cause = fmt.Errorf("the remote system deleted up to %d records before the bridge read them", count)
 	}
-	if part := "loss in " + subject; o.partial.set(part, cause) {
+	if o.showLoss(subject, cause) {
 		o.log.Warn("bridge missed records on the other side; keep them longer there",
 			zap.String("part", printable(subject)), zap.Error(cause))
-		time.AfterFunc(lossShown, func() { o.partial.set(part, nil) })
 	}
 }
 
+// showLoss makes a loss a problem of the bridge for a while. It returns false if the subject has one.
+func (o *owner) showLoss(subject string, cause error) bool {
+	part := "loss in " + subject
+	if !o.partial.set(part, cause) {
+		return false
+	}
+
+	time.AfterFunc(lossShown, func() { o.partial.set(part, nil) })
+	return true
+}
+
+var errWentBack = errors.New("the remote system went back in time, and may have lost messages")
+
+// ReportRollback implements spec.Owner.
+func (o *owner) ReportRollback(subject string) {
+	if o.showLoss(subject, errWentBack) {
+		o.log.Warn("remote system went back in time; messages may be lost", zap.String("part", printable(subject)))
+	}
+}
+
+// Warn implements spec.Owner.
+func (o *owner) Warn(message, subject string) {
+	o.log.Warn(message, zap.String("part", printable(subject)))
+}
+
+var errLostSession = errors.New("the other broker has lost the session, and the messages that waited in it")
+
 // ReportLostSession implements spec.Owner.
 func (o *owner) ReportLostSession() {
+	o.showLoss("session", errLostSession)
 	o.log.Warn("the other broker has no session of the bridge any more; messages that waited there are missing",
 		zap.String("cause", "the session expired or was deleted, that broker lost its data, or the client ID changed"),
 		zap.String("remedy", "if the client ID changed, set client-id to the old one; otherwise publish the "+

@@ -2,11 +2,14 @@ package bridge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
@@ -17,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/internal/util/panics"
 )
 
 // cursor reads the history, and seeks only when a scan does not continue the previous one.
@@ -47,29 +51,76 @@ func (o *owner) read(ctx context.Context) error {
 			o.window.freed.Wait(ctx, time.Second)
 			continue
 		}
-		var records []*connector.Record
-		next, err := c.scan(ctx, from, func(index uint64, e *leaf.Entry) {
-			records = o.appendRecords(records, index, e)
-		})
+
+		records, next, err := o.readRecords(ctx, &c, from)
 		unfinished, _ := o.window.progress()
 		switch s := o.state(); {
 		case s.Config != o.spec.Config: // the configuration has changed; a new runner continues with the new rules
 			return errChanged
 		case err == nil:
-			o.window.add(records, next)
+			o.window.add(from, records, next)
+		case errors.Is(err, errCrashed):
+			return err
+		case ctx.Err() != nil, o.passLost(from, err):
 		case s.Position > from:
-			o.window.skip(connector.RecordID{Index: s.Position})
+			o.follow(s)
 		case unfinished < from && o.window.delayed():
 			// A failing key before a gap must not hold back the other keys after it.
 			o.window.passGap(from, o.gapEnd(ctx, from))
 			pace.Sleep(ctx, time.Second)
 		case unfinished < from: // send all that comes before a gap, so that only the gap is skipped
 			pace.Sleep(ctx, tick)
-		case ctx.Err() == nil:
+		default:
 			return fmt.Errorf("read the stream: %w", err)
 		}
 	}
 	return nil
+}
+
+// readRecords returns the records of one scan, and the next index to read.
+func (o *owner) readRecords(
+	ctx context.Context, c *cursor, from uint64,
+) (records []*connector.Record, next uint64, err error) {
+	var topic string
+	at := from
+	caught := panics.Catch(func() {
+		next, err = c.scan(ctx, from, func(index uint64, e *leaf.Entry) {
+			at = index
+			topic = ""
+			if len(e.Items) == 1 {
+				topic = e.Items[0].Topic
+			}
+			records = o.appendRecords(records, index, e)
+		})
+	})
+	if caught == nil {
+		return records, next, err
+	}
+
+	// The earlier records go out first, so that an operator can skip this index alone.
+	o.window.add(from, records, at)
+	o.awaitEmptyWindow(ctx)
+
+	o.crash(caught, topic, zap.Uint64("index", at))
+	return nil, 0, errCrashed
+}
+
+// awaitEmptyWindow gives the records in the window one grace period to be sent.
+func (o *owner) awaitEmptyWindow(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+	await(ctx, func() bool {
+		_, oldest := o.window.lag()
+		return oldest == nil
+	})
+}
+
+// passLost reports whether an index that could not be read belongs to a rewind, which then goes on
+// without it.
+func (o *owner) passLost(index uint64, cause error) bool {
+	lost, passed := o.window.passLost(index, cause)
+	o.reportUnsent(lost)
+	return passed
 }
 
 // count counts the records that do not fit into the window, so that the status can say how far the

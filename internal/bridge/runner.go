@@ -36,6 +36,7 @@ type runner struct {
 	skipped  atomic.Uint64         // messages skipped for that reason, until watchBacklog reports them
 	keptFrom atomic.Uint64         // this node has released the backlog before this index
 	secrets  secretsReport
+	crashes  crashes
 
 	sent, received, retried, refused, expired atomic.Uint64
 }
@@ -79,10 +80,14 @@ func (r *runner) run(ctx, alive context.Context) {
 	defer watching.Wait()
 	if r.plan != nil {
 		r.plan.LogWarnings(r.cfg.Topics, r.cfg.Log)
-		watching.Go(func() { r.watchBacklog(ctx) })
-		watching.Go(func() { r.watchGaps(ctx) })
-		watching.Go(func() { r.watchSecrets(ctx) })
+		watching.Go(func() { r.supervise(ctx, r.watchBacklog) })
+		watching.Go(func() { r.supervise(ctx, r.watchGaps) })
+		watching.Go(func() { r.supervise(ctx, r.watchSecrets) })
 	}
+	r.supervise(ctx, func(ctx context.Context) { r.claimWhenFree(ctx, alive) })
+}
+
+func (r *runner) claimWhenFree(ctx, alive context.Context) {
 	for checked := (time.Time{}); pace.Sleep(ctx, tick); {
 		if r.plan != nil && time.Since(checked) > time.Second {
 			r.reportFit(r.checkFit())
@@ -155,8 +160,14 @@ func (r *runner) claim(ctx, alive context.Context) {
 	r.log.Info("this node runs the bridge", zap.Uint64("place", s.Position))
 	o := r.newOwner(s, submitted)
 	r.owner.Store(o)
+	defer r.owner.Store(nil) // also after a panic
 	err := o.run(ctx, alive)
 	r.owner.Store(nil)
 	r.log.Info("this node no longer runs the bridge", zap.Error(err))
-	pace.Sleep(ctx, time.Second) // let another node claim the bridge first
+
+	pause := time.Second // let another node claim the bridge first
+	if errors.Is(err, errCrashed) {
+		pause = r.crashes.pause()
+	}
+	pace.Sleep(ctx, pause)
 }

@@ -21,8 +21,9 @@ const stableAfter = time.Second
 // send sends batches until the connection fails, the bridge is paused or ctx ends. A batch in
 // flight goes on until `finishing` ends.
 func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error {
-	o.resume(conn.Committed())
-	o.committed = o.loadTargetPositions(conn)
+	if err := o.synchronize(ctx, conn); err != nil {
+		return err
+	}
 	o.health.setProof(noProof)
 
 	for connected := time.Now(); await(ctx, o.leased); {
@@ -34,7 +35,8 @@ func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error 
 			pace.Sleep(ctx, min(tick, left))
 			continue
 		}
-		o.window.skip(connector.RecordID{Index: s.Position})
+		o.follow(s)
+		o.endRewindIfDone()
 
 		if o.ahead.suspect != nil {
 			if err := o.sendAhead(finishing, conn); err != nil {
@@ -52,7 +54,7 @@ func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error 
 		batch := o.nextBatch(time.Now())
 		if len(batch) == 0 {
 			o.window.filled.Wait(ctx, min(tick, o.plan.RetryMin.Duration()))
-		} else if err := o.sendBatch(finishing, conn, batch); err != nil {
+		} else if err := o.sendGuarded(finishing, conn, batch); err != nil {
 			return err
 		}
 		stable := time.Since(connected) > stableAfter
@@ -84,19 +86,39 @@ func (o *owner) resume(committed connector.RecordID) {
 	}
 }
 
+// sendGuarded calls sendBatch, and names the topic of a panic if the batch has only one.
+func (o *owner) sendGuarded(ctx context.Context, conn connector.Conn, batch []*connector.Record) error {
+	topic := batch[0].Topic
+	if slices.ContainsFunc(batch, func(r *connector.Record) bool { return r.Topic != topic }) {
+		topic = ""
+	}
+	return o.guard(topic, func() error { return o.sendBatch(ctx, conn, batch) })
+}
+
 // sendBatch sends a batch, makes dead letters of refused records, and passes the outcomes to the
 // window, which holds the unfinished records. It returns the connection's error.
 func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*connector.Record) error {
-	outcomes := make([]error, len(batch))
+	// The deferred call also runs during a panic, which must finish no record.
+	outcomes := connector.Unsent(len(batch))
 	defer func() { o.window.complete(time.Now(), outcomes) }()
+	if err := o.inspectTargets(ctx, conn, batch); err != nil {
+		return err
+	}
+
 	records, inBatch := o.sendable(batch)
+	clear(outcomes)
+	for _, at := range inBatch {
+		outcomes[at] = connector.ErrUnsent
+	}
 	if len(records) == 0 {
 		return nil
 	}
 
 	a := attempt{began: time.Now(), alone: len(records) == 1}
 	a.proof = o.health.freshProof(a.began)
-	answers, err := conn.Send(ctx, records, o.window.commitPosition(records))
+	through := o.window.commitPosition(records)
+	answers, err := conn.Send(ctx, records, through)
+	o.noteCommit(records, answers, through)
 	a.mixed = slices.Contains(answers, nil)
 
 	shown := noProof
@@ -163,7 +185,7 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, inBatch []int) {
 	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
-		if o.committed.has(batch[i]) {
+		if o.committed.has(batch[i]) || o.rewind.omits(batch[i]) {
 			continue
 		}
 		if o.erased(batch[i]) {
@@ -191,9 +213,10 @@ type targetPositions map[string]connector.RecordID
 
 // loadTargetPositions returns a connection's positions per target, without those that are not in
 // this node's stream.
-func (o *owner) loadTargetPositions(conn connector.Conn) (positions targetPositions) {
+func (o *owner) loadTargetPositions(conn connector.Conn) targetPositions {
+	positions := targetPositions{}
 	if committer, ok := conn.(connector.PartialCommitter); ok {
-		positions = committer.TargetPositions()
+		maps.Copy(positions, committer.TargetPositions())
 	}
 	maps.DeleteFunc(positions, func(_ string, p connector.RecordID) bool {
 		e, err := o.cfg.History.Entry(p.Index)

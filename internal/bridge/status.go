@@ -98,6 +98,9 @@ func (r *runner) status(from uint64) Status {
 	}
 	if o := r.owner.Load(); o != nil {
 		o.describe(&s)
+	} else if crash := r.crashes.recent(); crash != "" && !s.Unfit {
+		s.Unfit = true
+		s.Problem = crash
 	}
 	return s
 }
@@ -108,7 +111,7 @@ func (o *owner) describe(s *Status) {
 		s.Problem = errLapsed.Error()
 		s.FailsLocally = true
 	case !s.Paused:
-		s.Problem = o.partial.summary(cmp.Or(problemText(cause), o.dialProblem()))
+		s.Problem = o.partial.summary(cmp.Or(problemText(cause), o.dialProblem(), o.crashes.recent()))
 		s.FailsLocally = isLocal(cause)
 	}
 
@@ -167,6 +170,7 @@ type Bridge struct {
 	Refused     int     `json:"refused" jsonschema:"refused messages, which are retained below $foxmq/refused/NAME/"`
 	LastRefusal string  `json:"last_refusal,omitzero" jsonschema:"the topic of the newest refused message, and why it was refused"`
 	Skipped     []Loss  `json:"skipped" jsonschema:"the latest ranges of indexes that were not sent"`
+	Lost        *Loss   `json:"lost,omitzero" jsonschema:"the latest range of indexes that the remote system has lost, and that could not be sent again"`
 	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot run the bridge"`
 
 	Warnings []string `json:"warnings,omitempty" jsonschema:"up to ten rules that have no effect, and why"`
@@ -216,6 +220,9 @@ func (b *Bridges) combine(state *bridges.Bridge, answers []rpc.Answer[[]Status])
 	}
 	v.ChangedBy = state.Author.Member()
 	v.SteeredBy = state.SteeredBy.Member()
+	if c, _ := splitNote(state.Note); c.Lost {
+		v.Lost = new(lossOf(bridges.Loss{First: c.ExemptFirst, Last: c.ExemptLast, Cause: command.Gone}))
+	}
 
 	if p, err := spec.Of(&state.BridgeSpec); err == nil {
 		v.Kind, v.Limit = p.Kind, p.Limit.Bytes()

@@ -111,7 +111,7 @@ func (s *shakyRemote) publish(key, payloads string) {
 			r.QoS = 1
 		}
 		s.records = append(s.records, r)
-		s.owner.window.add([]*connector.Record{r}, r.ID.Index+1)
+		s.owner.window.add(0, []*connector.Record{r}, r.ID.Index+1)
 	}
 }
 

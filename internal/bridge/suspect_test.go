@@ -53,7 +53,7 @@ func TestFullWindowBlocksOnlyIfItsRecordsWait(t *testing.T) {
 		for i, r := range records {
 			r.ID.Index = uint64(i + 1)
 		}
-		o.window.add(records, uint64(len(records)+1))
+		o.window.add(0, records, uint64(len(records)+1))
 		o.window.take(now, 2)
 		o.window.complete(now, []error{io.EOF, nil})
 		o.health.delivered("there", records[1])

@@ -43,6 +43,8 @@ type window struct {
 	// Indexes before next that no member has; the position stops at each until it is skipped.
 	gaps []history.Range
 
+	rewound windowRewind // see rewind.go
+
 	count    int // records in fresh, lanes and flight
 	bytes    int
 	finished uint64
@@ -104,11 +106,14 @@ func (w *window) stalled() bool {
 	return w.bytes >= windowBytes && w.fresh.Len() == 0
 }
 
-// add appends newly read records. The argument next is the first stream index that has not
-// been read.
-func (w *window) add(records []*connector.Record, next uint64) {
+// add appends the records of the stream indexes that begin at from and end before next.
+func (w *window) add(from uint64, records []*connector.Record, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if from > w.next { // a rewind has begun since they were read
+		return
+	}
+
 	for _, r := range records {
 		if !before(r.ID, w.floor) {
 			w.beyond.remove(r.ID.Index)
@@ -261,6 +266,10 @@ func (w *window) finish(r *connector.Record) {
 func (w *window) skip(to connector.RecordID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.skipLocked(to)
+}
+
+func (w *window) skipLocked(to connector.RecordID) {
 	if !before(w.floor, to) {
 		return
 	}
@@ -308,14 +317,19 @@ func (w *window) oldest() (first *connector.Record) {
 func (w *window) progress() (position, finished uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	position = w.next
+	return w.position(), w.finished
+}
+
+// position returns the first index that is not finished. The caller holds mu.
+func (w *window) position() uint64 {
+	position := w.next
 	if len(w.gaps) > 0 {
 		position = w.gaps[0].First
 	}
 	if r := w.oldest(); r != nil {
 		position = min(position, r.ID.Index)
 	}
-	return position, w.finished
+	return position
 }
 
 // delayed reports whether some key waits because it has failed.

@@ -34,7 +34,7 @@ func TestWindowKeepsOrderAndPosition(t *testing.T) {
 		for step := 0; step < 100 || len(open) > 0; step++ {
 			for ; step < 100 && random.IntN(4) > 0; next++ {
 				open = append(open, record(next, strconv.Itoa(random.IntN(4))))
-				w.add(open[len(open)-1:], next+1)
+				w.add(0, open[len(open)-1:], next+1)
 			}
 			now = now.Add(time.Second / 2)
 			var outcomes []error
@@ -73,7 +73,7 @@ func TestWindowKeepsOrderAndPosition(t *testing.T) {
 
 func TestFailingKeyBacksOff(t *testing.T) {
 	w, now := newWindow(1, testRetry, false), time.Unix(1, 0)
-	w.add([]*connector.Record{record(1, "a")}, 2)
+	w.add(0, []*connector.Record{record(1, "a")}, 2)
 	for _, delay := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 4 * time.Second} {
 		if len(w.take(now, 9)) != 1 {
 			t.Fatalf("no attempt before the delay of %v", delay)
@@ -93,14 +93,14 @@ func TestLagCountsEachRecordOnce(t *testing.T) {
 			t.Errorf("lag %d, want %d", got, want)
 		}
 	}
-	w.add([]*connector.Record{record(1, "")}, 2)
+	w.add(0, []*connector.Record{record(1, "")}, 2)
 	w.countBeyond([]uint64{1, 2, 2, 3, 5000, 9000}, 9001)
 	expect(6)
-	w.add([]*connector.Record{record(2, ""), record(2, "")}, 3)
+	w.add(0, []*connector.Record{record(2, ""), record(2, "")}, 3)
 	expect(6)
 	w.skip(connector.RecordID{Index: 5000})
 	expect(2)
-	w.add([]*connector.Record{record(5000, ""), record(9000, ""), record(9001, "")}, 9002)
+	w.add(0, []*connector.Record{record(5000, ""), record(9000, ""), record(9001, "")}, 9002)
 	expect(3)
 }
 
@@ -127,11 +127,11 @@ func TestLeaseEndsWithItsTimeOrItsTerm(t *testing.T) {
 func TestPositionStopsAtEachGap(t *testing.T) {
 	w := newWindow(1, testRetry, false)
 	w.passGap(1, 1) // some member has the index
-	w.add([]*connector.Record{record(1, "a")}, 2)
+	w.add(0, []*connector.Record{record(1, "a")}, 2)
 	w.passGap(2, 5)
-	w.add([]*connector.Record{record(5, "b")}, 6)
+	w.add(0, []*connector.Record{record(5, "b")}, 6)
 	w.passGap(6, 8)
-	w.add([]*connector.Record{record(8, "b")}, 9)
+	w.add(0, []*connector.Record{record(8, "b")}, 9)
 	w.passGap(3, 20) // reading is no longer there
 	w.complete(time.Now(), make([]error, len(w.take(time.Now(), 3))))
 	for _, want := range []struct{ skip, position, gapLast, commit uint64 }{
@@ -156,12 +156,12 @@ func TestAKeysBacklogLeavesRoomForOtherKeys(t *testing.T) {
 	for index := uint64(1); index <= 100; index++ {
 		r := record(index, "report")
 		r.QoS = 1
-		w.add([]*connector.Record{r}, index+1)
+		w.add(0, []*connector.Record{r}, index+1)
 	}
 
 	for round := uint64(1); round <= 100; round++ {
 		pose := 100 + 2*round
-		w.add([]*connector.Record{record(pose, "pose"), record(pose+1, "pose")}, pose+2)
+		w.add(0, []*connector.Record{record(pose, "pose"), record(pose+1, "pose")}, pose+2)
 		batch := w.take(time.Now(), 10)
 		if len(batch) != 3 || batch[0].ID.Index != round || batch[2].ID.Index != pose+1 {
 			t.Fatalf("round %d has %d records, from index %d", round, len(batch), batch[0].ID.Index)
@@ -176,7 +176,7 @@ func TestKeysThatTakeTurnsKeepTheirOrder(t *testing.T) {
 	for index := uint64(1); index <= 100; index++ {
 		r := record(index, string("abcd"[index%4]))
 		r.QoS = 1
-		w.add([]*connector.Record{r}, index+1)
+		w.add(0, []*connector.Record{r}, index+1)
 	}
 
 	next := uint64(1)

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,7 +19,8 @@ import (
 
 // reports has the troubles that a side has told, by subject, and its losses as "losses".
 type reports struct {
-	t *testing.T
+	rollbacks atomic.Int32
+	t         *testing.T
 	sync.Map
 }
 
@@ -26,6 +28,7 @@ func (b *bridge) listen() *reports {
 	r := &reports{t: b.t}
 	var losses []string
 	b.OnProblem = func(subject string, cause error) { r.Store(subject, fmt.Sprint(cause)) }
+	b.OnRollback = func(subject string) { r.Store("rollbacks", fmt.Sprint(r.rollbacks.Add(1), " ", subject)) }
 	b.OnLoss = func(subject string, count uint64) {
 		losses = append(losses, fmt.Sprint(subject, ": ", count))
 		r.Store("losses", fmt.Sprint(losses))

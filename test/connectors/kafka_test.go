@@ -366,8 +366,10 @@ func TestKafkaTopicCreatedAgain(t *testing.T) {
 		kit.Must(t, s.Cluster.CreateTopic("in", 4, nil))
 		s.Client = s.NewClient()
 		s.Put("in", "c")
+		told := b.listen()
 		b.receive()
 		b.expect("a", "b", "c")
+		told.await("rollbacks", "1 topic in")
 	})
 }
 

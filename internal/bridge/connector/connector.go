@@ -9,7 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/panics"
 )
 
 // Settings are a connector's keys in bridges.toml. The errors of Check and of a Loader begin with
@@ -46,10 +49,13 @@ type Bridge struct {
 	Level uint64
 	// MaxAge is the shortest max-age of the rules, or 0.
 	MaxAge time.Duration
-	// These may be nil. Connectors call them through ReportProblem, ReportLoss and ReportLostSession.
+	// These may be nil. Connectors call them through the methods of Bridge.
 	OnProblem     func(subject string, cause error)
 	OnLoss        func(subject string, count uint64)
 	OnLostSession func()
+	OnRollback    func(subject string)
+	OnWarning     func(message, subject string)
+	OnPanic       func(caught *panics.Error, topic string)
 }
 
 // ReportProblem reports an ongoing error that affects only one subject, such as "filter a/#" or
@@ -87,7 +93,14 @@ type Traits struct {
 	Encrypted bool
 	// Commits says that a batch and the bridge's position in the ordered stream are written to the
 	// remote system in one transaction. See Conn.Send and PartialCommitter.
+	//
+	// If Conn.Committed is ever older than what a Send has confirmed, the bridge sends the rest again.
+	// So a connection must fail, in Send before it commits and in Receive while nothing is sent, once
+	// the stored position is not the one that it has written. That needs Watches.
 	Commits bool
+	// Store names the place where the position is stored, with Commits. A store with another name is
+	// not expected to have what was sent before.
+	Store string
 	// EndsLoops says that the bridge never receives back a message that it has sent, so its rules
 	// need no check for loops.
 	EndsLoops bool
@@ -209,6 +222,23 @@ type PartialCommitter interface {
 	TargetPositions() map[string]RecordID
 }
 
+// Inspector is a Conn with Traits.Commits whose remote system can lose the position, but keep records.
+// Before the bridge sends anything again to a target, it asks what that still has.
+type Inspector interface {
+	// Newest returns the ID of the target's newest record from this cluster that `own` accepts, or
+	// zero if there is none. The error is ErrUndecided if the target does not show that.
+	Newest(ctx context.Context, target string, own func(RecordID) bool) (RecordID, error)
+}
+
+// ErrUndecided says that a target may have had records of the bridge, but they are not to be found.
+var ErrUndecided = errors.New("the target does not show which records it has had")
+
+// SentID returns the ID in a record's IDMark, if its ViaMark shows that it is from this cluster.
+func (b Bridge) SentID(id, via string) (_ RecordID, ours bool) {
+	parsed, err := ParseRecordID(id)
+	return parsed, err == nil && slices.Contains(strings.Split(via, ","), b.Cluster)
+}
+
 // RulesHash is stored with a target's position. If the rules change, the position is invalid: they
 // may send earlier records to the target.
 func (b Bridge) RulesHash() string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(b.Rules))) }
@@ -240,4 +270,38 @@ func (b Bridge) ReportLostSession() {
 	if b.OnLostSession != nil {
 		b.OnLostSession()
 	}
+}
+
+// ReportRollback reports that a subject, such as "stream jobs", has returned to an older state or was
+// made anew. Records that the bridge had not read may be lost.
+func (b Bridge) ReportRollback(subject string) {
+	if b.OnRollback != nil {
+		b.OnRollback(subject)
+	}
+}
+
+// Warn logs something about a subject that does not keep the bridge from working.
+func (b Bridge) Warn(message, subject string) {
+	if b.OnWarning != nil {
+		b.OnWarning(message, subject)
+	}
+}
+
+// Guard calls f, and turns a panic into an error, after which the bridge restarts. Each goroutine
+// that a connector starts must use it. The topic is that of the message at hand, or empty.
+func (b Bridge) Guard(topic string, f func() error) (err error) {
+	caught := panics.Catch(func() { err = f() })
+	if caught == nil {
+		return err
+	}
+
+	if b.OnPanic != nil {
+		b.OnPanic(caught, topic)
+	}
+	return caught
+}
+
+// Guarded returns a function that calls f through Guard, for errgroup.Group.Go.
+func (b Bridge) Guarded(f func() error) func() error {
+	return func() error { return b.Guard("", f) }
 }

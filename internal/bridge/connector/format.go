@@ -141,6 +141,27 @@ func (m *Message) setHeader(f *mqtt.Forwarded, name, value string) {
 	}
 }
 
+// FieldsObject returns fields as a JSON object. JSON cannot carry invalid UTF-8, so the name and value
+// of such a field are percent-encoded, and the key foxmq-encoded lists these names.
+func FieldsObject(fields iter.Seq2[string, string]) []byte {
+	o := map[string]string{}
+	var encoded []string
+	for name, value := range fields {
+		if !utf8.ValidString(name) || !utf8.ValidString(value) {
+			name = strings.ReplaceAll(percentEncode(name), ",", "%2C")
+			value = percentEncode(value)
+			encoded = append(encoded, name)
+		}
+		o[name] = value
+	}
+	if encoded != nil {
+		o[encodedMark] = strings.Join(encoded, ",")
+	}
+
+	data, _ := json.Marshal(o) // encoding strings cannot fail
+	return data
+}
+
 // Disallowed reports whether a receiver may treat a string with this character as malformed (MQTT
 // 5, section 1.5.4), as Mosquitto does.
 func Disallowed(r rune) bool {

@@ -30,6 +30,10 @@ const FetchedMark = "foxmq-fetched"
 // of another cluster.
 const ClusterProperty = "foxmq-cluster"
 
+// RestoreProperty is the user property of a CONNACK that names the cluster's last restore, if it has
+// had one.
+const RestoreProperty = "foxmq-restore"
+
 // MaxRoute is the most clusters that a message may pass. The marks are never shortened to make
 // room, since the message could then loop.
 const MaxRoute = 240

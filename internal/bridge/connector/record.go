@@ -38,6 +38,15 @@ func ParseRecordID(s string) (p RecordID, err error) {
 	return p, nil
 }
 
+// MarshalText implements encoding.TextMarshaler.
+func (id RecordID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (id *RecordID) UnmarshalText(text []byte) (err error) {
+	*id, err = ParseRecordID(string(text))
+	return err
+}
+
 // Message is an MQTT message. Its fields Sender and Direct are not set.
 type Message command.Message
 

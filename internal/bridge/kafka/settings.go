@@ -38,6 +38,10 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 
 	traits := connector.Traits{Servers: s.Brokers, Commits: s.Transactional(), EndsLoops: true, Events: true}
 	traits.Encrypted = s.Encrypts(s.TLS, s.Brokers...)
+	if traits.Commits {
+		traits.Watches = b.Out
+		traits.Store = fmt.Sprintf("kafka %q %q", slices.Sorted(slices.Values(s.Brokers)), s.TransactionalID)
+	}
 	if s.TransactionalID != "" {
 		traits.Exclusive = []string{fmt.Sprintf("transactional-id: %q", s.TransactionalID)}
 	}

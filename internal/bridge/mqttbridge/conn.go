@@ -63,7 +63,14 @@ type conn struct {
 func (c *conn) open(ctx context.Context, lease connector.Lease, o client.Options) error {
 	life, stop := context.WithCancel(context.Background())
 	c.stop = stop
-	o.OnMessage = func(p *mqtt.Publish) { c.arrive(life, p) }
+
+	// After a panic no later message may be acknowledged, or it would overtake that one.
+	var crash error
+	o.OnMessage = func(p *mqtt.Publish) {
+		if crash == nil {
+			crash = c.bridge.Guard(p.Topic, func() error { c.arrive(life, p); return nil })
+		}
+	}
 	o.OnPacket = c.incoming.finish
 	if err := c.connect(ctx, measuredConn{lease.Guard(c.wire), &c.incoming}, o); err != nil {
 		stop()
@@ -91,12 +98,19 @@ func (c *conn) open(ctx context.Context, lease connector.Lease, o client.Options
 		c.announced = make(chan struct{})
 	}
 	if len(c.settings.URLs) > 1 && c.mayBeFoxMQ() {
-		c.background.Go(func() { c.watchQuorum(life) })
+		c.inBackground(func() { c.watchQuorum(life) })
 	}
 	if c.settings.stretch > 0 {
-		c.background.Go(func() { c.watchStretch(life) })
+		c.inBackground(func() { c.watchStretch(life) })
 	}
 	return nil
+}
+
+// inBackground runs f on a goroutine for which Close waits.
+func (c *conn) inBackground(f func()) {
+	c.background.Go(func() {
+		_ = c.bridge.Guard("", func() error { f(); return nil }) // a panic ends the connection
+	})
 }
 
 func (c *conn) Committed() connector.RecordID { return connector.RecordID{} }

@@ -36,7 +36,7 @@ func (c *conn) awaitQuorum(ctx context.Context) error {
 func (c *conn) watchQuorum(life context.Context) {
 	for c.sleep(life, min(c.settings.keepAlive(), maxProbeInterval)) == nil {
 		waiting, answered := context.WithCancel(life)
-		c.background.Go(func() {
+		c.inBackground(func() {
 			defer answered()
 			_ = c.client.Probe(life) // fails only with the connection
 		})

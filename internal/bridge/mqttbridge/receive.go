@@ -77,7 +77,7 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	// No earlier: a clean bridge skips what is ordered before it has noted the connection, and so
 	// would skip a reply to the birth. With a birth, Traits.Watches makes sure that Receive runs.
 	if c.announced != nil {
-		c.background.Go(func() { c.announce(ctx) })
+		c.inBackground(func() { c.announce(ctx) })
 	}
 
 	if len(c.bridge.In) == 0 {
@@ -93,10 +93,10 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	mirror, mirrors := inbox.(connector.Mirror)
 	mirrors = mirrors && mirror.Begin()
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error {
+	group.Go(c.bridge.Guarded(func() error {
 		return c.queue.Drain(ctx, func(batch []delivery) error { return c.take(ctx, inbox, mirrors, seen, batch) })
-	})
-	group.Go(func() error {
+	}))
+	group.Go(c.bridge.Guarded(func() error {
 		if mirrors {
 			if err := c.syncRetained(ctx, mirror); err != nil {
 				return cmp.Or(c.lost(), err)
@@ -107,7 +107,7 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 		}
 		pace.Await(ctx, c.client.Done())
 		return c.lost()
-	})
+	}))
 	return group.Wait()
 }
 

@@ -49,6 +49,8 @@ type session struct {
 	Server uint8 `json:"server,omitempty"`
 	// Stretch is how long a message may take on the next connection, or 0; see stretch.go.
 	Stretch time.Duration `json:"stretch,omitempty"`
+	// Restore is the last connector.RestoreProperty that a FoxMQ cluster has sent.
+	Restore string `json:"restore,omitempty"`
 }
 
 func loadSession(note connector.Note) (s session) {
@@ -89,6 +91,7 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	} else {
 		c.beginSession(len(c.session.Filters) > 0 && o.Resume)
 	}
+	c.noteRestore(ctx)
 	if len(c.untriedFilters()) == 0 {
 		c.subscribed.Raise()
 	}
@@ -101,6 +104,21 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	c.session.Filters = without(c.session.Filters, c.bridge.In)
 	_ = c.storeSession(ctx, c.session) // if this fails, subscribe stores it
 	return nil
+}
+
+// noteRestore reports a FoxMQ cluster that has returned from a backup with a copy of the session.
+func (c *conn) noteRestore(ctx context.Context) {
+	connack := c.client.Connack()
+	restore := fmt.Sprintf("%.64s", connack.UserProperties.Get(connector.RestoreProperty))
+	if restore == "" || restore == c.session.Restore {
+		return
+	}
+
+	if connack.SessionPresent {
+		c.bridge.ReportRollback("broker")
+	}
+	c.session.Restore = restore
+	_ = c.storeSession(ctx, c.session) // if this fails, subscribe stores it
 }
 
 // beginSession forgets the subscriptions. If the broker has lost a session, it may still return with a

@@ -171,3 +171,41 @@ func TestALostSessionIsReportedOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestEachRestoreOfTheOtherClusterIsReportedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reports := 0
+		bridge := connector.Bridge{Note: &noteInMemory{}, OnRollback: func(string) { reports++ }}
+		d := dialer{settings: &Settings{}, bridge: bridge}
+
+		var got []int
+		for i, restore := range []string{"7", "7", "12", "12", "", "12"} {
+			connack := &mqtt.Connack{SessionPresent: i > 0}
+			if restore != "" {
+				connack.UserProperties = connack.UserProperties.Add(connector.RestoreProperty, restore)
+			}
+
+			near, far := net.Pipe()
+			go func() {
+				defer far.Close()
+				packets := mqtt.NewReader(bufio.NewReader(far), 0, 1000)
+				for p, err := packets.Next(); err == nil; p, err = packets.Next() {
+					if _, isConnect := p.(*mqtt.Connect); isConnect {
+						_, _ = far.Write(connack.Append(nil, mqtt.V5))
+					}
+				}
+			}()
+
+			c, err := d.logIn(t.Context(), func() bool { return true }, near, 0, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.Close()
+			got = append(got, reports)
+		}
+
+		if want := []int{0, 0, 1, 1, 1, 1}; !slices.Equal(got, want) {
+			t.Errorf("the reports after each connection are %v, want %v", got, want)
+		}
+	})
+}

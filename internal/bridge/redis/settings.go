@@ -4,6 +4,7 @@ package redis
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
@@ -39,6 +40,10 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	traits, known := modes[s.ChosenMode()]
 	traits.Servers = []string{s.Server}
 	traits.Encrypted = s.Encrypts(s.TLS, s.Server)
+	if traits.Commits {
+		traits.Watches = b.Out
+		traits.Store = fmt.Sprintf("redis %s %d", s.Address(), s.Database)
+	}
 	if !traits.EndsLoops {
 		traits.Unmarked = []string{s.Address()}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/util/panics"
 )
 
 // Plan is a bridge's configuration, validated and completed with defaults. It does not change, and
@@ -100,6 +101,9 @@ func (p *Plan) bridge() connector.Bridge {
 	}
 	return b
 }
+
+// RulesHash returns the connector.Bridge.RulesHash of the bridge.
+func (p *Plan) RulesHash() string { return p.bridge().RulesHash() }
 
 // shortestAge returns the least max-age of the rules, or 0 if none has one.
 func (p *Plan) shortestAge() (shortest time.Duration) {
@@ -204,6 +208,9 @@ type Owner interface {
 	ReportProblem(subject string, cause error)
 	ReportLoss(subject string, count uint64)
 	ReportLostSession()
+	ReportRollback(subject string)
+	ReportPanic(caught *panics.Error, topic string)
+	Warn(message, subject string)
 	Failing() bool
 	Level() uint64
 }
@@ -228,6 +235,9 @@ func (p *Plan) Load(load connector.Loader, cluster, dir string, owner Owner) (co
 		b.OnProblem = owner.ReportProblem
 		b.OnLoss = owner.ReportLoss
 		b.OnLostSession = owner.ReportLostSession
+		b.OnRollback = owner.ReportRollback
+		b.OnPanic = owner.ReportPanic
+		b.OnWarning = owner.Warn
 	}
 	dial, err := load(p.Connector, b)
 	if err != nil {

@@ -65,7 +65,7 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 	requests, failed := errgroup.WithContext(ctx) // requests use ctx, so one failure does not cancel those in flight
 	requests.SetLimit(atATime)
 	for _, group := range connector.ByKey(records) {
-		requests.Go(func() (err error) {
+		postGroup := func() (err error) {
 			for _, i := range group {
 				if failed.Err() != nil || c.waits.Load() || i > 0 && time.Since(began) > connector.SendSlice {
 					return ctx.Err()
@@ -80,7 +80,8 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 				}
 			}
 			return err
-		})
+		}
+		requests.Go(func() error { return c.bridge.Guard(records[group[0]].Topic, postGroup) })
 	}
 	return requests.Wait()
 }

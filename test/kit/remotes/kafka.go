@@ -29,9 +29,23 @@ type KafkaServer struct {
 
 // Kafka runs a Kafka broker until the test ends.
 func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
+	return kafkaBehind(t, func(direct string) *Relay { return newRelay(t, direct) }, options...)
+}
+
+// Replace makes bridges reach another broker at this one's address, as after a restore. The function
+// fill gives it its data first.
+func (s *KafkaServer) Replace(fill func(*KafkaServer), options ...kfake.Opt) *KafkaServer {
+	relay := func(direct string) *Relay { return &Relay{Addr: s.Addr, Direct: direct, t: s.t} }
+	next := kafkaBehind(s.t, relay, options...)
+	fill(next)
+	s.Redirect(next.Direct)
+	return next
+}
+
+func kafkaBehind(t testing.TB, relay func(direct string) *Relay, options ...kfake.Opt) *KafkaServer {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	kit.Must(t, err)
-	s := &KafkaServer{Relay: newRelay(t, listener.Addr().String())}
+	s := &KafkaServer{Relay: relay(listener.Addr().String())}
 	front, err := net.ResolveTCPAddr("tcp", s.Addr)
 	kit.Must(t, err)
 	s.Cluster, err = kfake.NewCluster(append(options, kfake.NumBrokers(1),

@@ -17,6 +17,9 @@ type RedisServer struct {
 	*Relay
 	Client *redis.Client // bypasses the relay
 
+	command []string
+	kill    func()
+
 	mu   sync.Mutex
 	got  []Got
 	last map[string]string // the ID of the last entry that was read, by stream
@@ -26,12 +29,31 @@ type RedisServer struct {
 func Redis(t testing.TB) *RedisServer {
 	addr := kit.FreeAddr(t, "tcp")
 	_, port, _ := net.SplitHostPort(addr)
-	Run(t, addr, "/usr/bin/redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", "")
-	s := &RedisServer{Relay: newRelay(t, addr), last: map[string]string{}}
+	command := []string{"/usr/bin/redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", ""}
+	kill := Run(t, addr, command...)
+	s := &RedisServer{Relay: newRelay(t, addr), command: command, kill: kill, last: map[string]string{}}
 	s.Client = redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, ReadTimeout: kit.Patience})
 	t.Cleanup(func() { _ = s.Client.Close() })
 	kit.Must(t, s.Client.Set(t.Context(), Refused, "not a stream", 0).Err())
 	return s
+}
+
+// Crash kills the server, and starts it with what the last SAVE has written.
+func (s *RedisServer) Crash() {
+	s.kill()
+	s.kill = Run(s.t, s.Direct, s.command...)
+	kit.Await(s.t, "Redis to load its snapshot", func() bool { return s.Client.DBSize(s.t.Context()).Err() == nil })
+}
+
+// Payloads returns those that a stream has now.
+func (s *RedisServer) Payloads(stream string) (payloads []string) {
+	entries, err := s.Client.XRange(s.t.Context(), stream, "-", "+").Result()
+	kit.Must(s.t, err)
+	for _, e := range entries {
+		payload, _ := e.Values["payload"].(string)
+		payloads = append(payloads, payload)
+	}
+	return payloads
 }
 
 // Read implements Server with the entries of all streams.

@@ -1,6 +1,7 @@
 package remotes
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -21,6 +22,7 @@ type Relay struct {
 	Direct string // the address of the server itself
 
 	t          testing.TB
+	other      atomic.Pointer[string] // see Redirect
 	delay      atomic.Int64
 	fault      atomic.Pointer[Fault]
 	encryption atomic.Pointer[tls.Config]
@@ -61,6 +63,13 @@ func (r *Relay) Start() {
 	})
 }
 
+// Redirect cuts all connections, and passes new ones to another server.
+func (r *Relay) Redirect(direct string) {
+	r.Stop()
+	r.other.Store(&direct)
+	r.Start()
+}
+
 // Slow delays each of the server's answers. A delay of 0 turns this off.
 func (r *Relay) Slow(delay time.Duration) { r.delay.Store(int64(delay)) }
 
@@ -69,7 +78,7 @@ func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
 		bridge = tls.Server(bridge, config)
 	}
 	defer bridge.Close()
-	server, err := net.Dial("tcp", r.Direct)
+	server, err := net.Dial("tcp", *cmp.Or(r.other.Load(), &r.Direct))
 	if err != nil {
 		return
 	}

@@ -68,15 +68,17 @@ func Need(t testing.TB, program string) {
 }
 
 // Run starts a server and waits until it listens. The server is killed when the test ends, even if
-// the test process crashes.
-func Run(t testing.TB, addr string, command ...string) {
+// the test process crashes, or earlier by a call of kill.
+func Run(t testing.TB, addr string, command ...string) (kill func()) {
 	t.Helper()
 	Need(t, command[0])
 	cmd := exec.Command("setpriv", append([]string{"--pdeathsig=KILL"}, command...)...)
 	kit.Must(t, cmd.Start())
-	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	kill = sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	t.Cleanup(kill)
 	kit.Await(t, command[0]+" to listen", func() bool {
 		conn, err := net.Dial("tcp", addr)
 		return err == nil && conn.Close() == nil
 	})
+	return kill
 }

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,7 +38,11 @@ type conn struct {
 	committed       connector.RecordID
 	targetPositions map[string]connector.RecordID // by topic
 	failure         lastFailure
-	serial          int64 // the serial number of the last stored position; see position.go
+	substitutes     map[string]substitute // by topic; see timestamps.go
+
+	sending sync.Mutex // guards the fields below; held during the requests that use them
+	serial  int64      // the serial number of the last stored position; see position.go
+	kept    keptPosition
 }
 
 // backoff is the pause before a request is repeated because Kafka is still ending the

@@ -26,6 +26,9 @@ import (
 // written to then gets the metadata "POSITION LAST RULES", where LAST is the ID of the last record
 // written to that topic, and RULES is Bridge.RulesHash.
 
+// watchInterval is the time between two checks of the position.
+const watchInterval = 2 * time.Second
+
 func (c *conn) loadPosition(ctx context.Context) error {
 	request := kmsg.NewPtrOffsetFetchRequest()
 	request.Group, request.RequireStable = c.id, true
@@ -55,9 +58,73 @@ func (c *conn) parsePosition(topic string, serial int64, metadata string) (err e
 	}
 	if err == nil && serial > c.serial {
 		c.serial = serial
+		c.kept = keptPosition{topic: topic, serial: serial, seen: true}
 		c.committed, err = connector.ParseRecordID(position)
 	}
 	return err
+}
+
+// keptPosition is a place where Kafka must have the last committed position.
+type keptPosition struct {
+	topic  string // empty if there is none
+	serial int64
+	seen   bool // the brokers have returned a position; some accept positions but keep none
+}
+
+var errPositionLost = errors.New("Kafka no longer has the position that the bridge has stored")
+
+// checkPosition returns an error if Kafka has lost the last committed position. The client reconnects
+// by itself, so the bridge would not notice a restore otherwise. The caller holds c.sending.
+func (c *conn) checkPosition(ctx context.Context) error {
+	if c.kept.topic == "" {
+		return nil
+	}
+
+	request := kmsg.NewPtrOffsetFetchRequest()
+	request.Group = c.id
+	request.RequireStable = true
+	request.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: c.kept.topic, Partitions: []int32{0}}}
+	response, err := request.RequestWith(ctx, c.client)
+	if err != nil {
+		return err
+	}
+
+	code := response.ErrorCode
+	serial := int64(-1)
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			code = cmp.Or(code, p.ErrorCode)
+			serial = p.Offset
+		}
+	}
+	gone := code == kerr.GroupIDNotFound.Code || code == kerr.UnknownTopicOrPartition.Code
+	if code != 0 && !gone {
+		return kerr.ErrorForCode(code)
+	}
+
+	c.kept.seen = c.kept.seen || serial > 0
+	if c.kept.seen && serial < c.kept.serial {
+		return errPositionLost
+	}
+	return nil
+}
+
+// watchPosition checks the position while the bridge has nothing to send.
+func (c *conn) watchPosition(ctx context.Context) error {
+	check := func(ctx context.Context) error {
+		if !c.sending.TryLock() {
+			return nil // Send checks it
+		}
+		defer c.sending.Unlock()
+		return retry(ctx, func() error { return c.checkPosition(ctx) })
+	}
+
+	for pace.Sleep(ctx, watchInterval) {
+		if err := c.withTimeout(ctx, check); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 // positions returns the metadata to store with a batch, by topic.

@@ -15,8 +15,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -24,27 +26,40 @@ const (
 
 	// Time between metadata requests, which find new partitions and show that Kafka is up.
 	refreshInterval = 5 * time.Second
+	// Time before the refresh that a wrong offset causes, so that it cannot become a busy loop.
+	relocatePause = 100 * time.Millisecond
 )
 
 // consumer reads all partitions of the bridge's topics. It joins no consumer group: FoxMQ's
 // replicated state keeps the offsets.
 type consumer struct {
 	*conn
-	reader  *kgo.Client
-	inbox   connector.Inbox
-	offsets map[string]connector.Offset // the offset of the last record read, by partition (see topic.sources)
-	topics  map[string]*topic
+	reader     *kgo.Client
+	inbox      connector.Inbox
+	partitions map[string]*partition // by their names in topic.sources
+	topics     map[string]*topic
 }
 
 type topic struct {
 	from     int // index in Bridge.In
 	identity identity
 	reported [16]byte // the topic's ID at the last refresh
-	sources  []string // each partition's name in consumer.offsets; nil while the topic is not being read
+	sources  []string // each partition's name in consumer.partitions; nil while the topic is not being read
 	failed   bool     // reading has failed since the last refresh
 }
 
 func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
+	group, ctx := errgroup.WithContext(ctx)
+	if c.id != "" {
+		group.Go(c.bridge.Guarded(func() error { return c.watchPosition(ctx) }))
+	}
+	if len(c.bridge.In) > 0 {
+		group.Go(c.bridge.Guarded(func() error { return c.consume(ctx, inbox) }))
+	}
+	return group.Wait()
+}
+
+func (c *conn) consume(ctx context.Context, inbox connector.Inbox) error {
 	offsets, err := inbox.Offsets(ctx)
 	if err != nil {
 		return err
@@ -52,21 +67,26 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	reader, err := kgo.NewClient(append(c.options,
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(fetchBytes),
 		kgo.FetchMaxWait(500*time.Millisecond),
-		// Keep control records, or their offsets would look like lost records.
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(),
+		kgo.KeepControlRecords(),                    // or their offsets would look like lost records
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), // consumer.locate decides where to continue
 	)...)
 	if err != nil {
 		return err
 	}
 	defer reader.Close()
-	r := &consumer{conn: c, reader: reader, inbox: inbox, offsets: offsets, topics: map[string]*topic{}}
-	var known map[string]identity
+	r := &consumer{conn: c, reader: reader, inbox: inbox, partitions: map[string]*partition{}, topics: map[string]*topic{}}
+	var known map[string]topicNote
 
 	// An error is harmless: the note may be empty, or from another connector.
 	_ = json.Unmarshal([]byte(c.bridge.Note.Get()), &known)
 	for i, from := range slices.Backward(c.bridge.In) {
-		r.topics[from.Name] = &topic{from: i, identity: known[from.Name]}
+		r.topics[from.Name] = &topic{from: i, identity: known[from.Name].identity}
 	}
+	for source, stored := range offsets {
+		name, _, _ := strings.Cut(source, "/")
+		r.partitions[source] = resumePartition(stored, known[name].Restarts[source])
+	}
+
 	for {
 		if err := c.withTimeout(ctx, r.refreshTopics); err != nil {
 			return err
@@ -99,19 +119,51 @@ func (c *consumer) refreshTopics(ctx context.Context) error {
 		if now != t.identity || t.reported != found.TopicID {
 			c.drop(name, nil)
 		}
+		if now.Label != t.identity.Label && c.hasRead(name+"/"+t.identity.Label+"/") {
+			c.bridge.ReportRollback("topic " + name)
+		}
 		t.identity = now
 		t.reported = found.TopicID
 		t.failed = false
-		added := map[int32]kgo.Offset{}
-		for p := len(t.sources); p < len(found.Partitions); p++ {
-			t.sources = append(t.sources, fmt.Sprintf("%s/%s/%d", name, now.Label, p))
-			added[int32(p)] = c.start(t.sources[p])
-		}
-		if len(added) > 0 {
-			c.reader.AddConsumePartitions(map[string]map[int32]kgo.Offset{name: added})
+		if err := c.addPartitions(ctx, name, len(found.Partitions)); err != nil {
+			return err
 		}
 	}
-	return c.storeIdentities(ctx)
+	return c.storeNotes(ctx)
+}
+
+// addPartitions begins to read those of a topic's partitions that are not being read.
+func (c *consumer) addPartitions(ctx context.Context, name string, count int) error {
+	t := c.topics[name]
+	added := map[int32]kgo.Offset{}
+	begun := map[int32]*partition{}
+	for number := int32(len(t.sources)); int(number) < count; number++ {
+		source := fmt.Sprintf("%s/%s/%d", name, t.identity.Label, number)
+		t.sources = append(t.sources, source)
+		if p := c.partitions[source]; p != nil && p.begun {
+			begun[number] = p
+		} else {
+			c.partitions[source] = &partition{}
+			added[number] = c.start()
+		}
+	}
+
+	located, err := c.locate(ctx, name, begun)
+	maps.Copy(added, located)
+	if err == nil && len(added) > 0 {
+		c.reader.AddConsumePartitions(map[string]map[int32]kgo.Offset{name: added})
+	}
+	return err
+}
+
+// hasRead reports whether a partition whose name has the prefix has been read.
+func (c *consumer) hasRead(prefix string) bool {
+	for source, p := range c.partitions {
+		if p.begun && strings.HasPrefix(source, prefix) {
+			return true
+		}
+	}
+	return false
 }
 
 // drop stops reading a topic until the next refresh.
@@ -126,10 +178,8 @@ func (c *consumer) drop(name string, cause error) {
 	}
 }
 
-func (c *consumer) start(source string) kgo.Offset {
-	if last, ok := c.offsets[source]; ok {
-		return kgo.NewOffset().At(int64(last[0]) + 1)
-	}
+// start returns where to read a partition for the first time.
+func (c *consumer) start() kgo.Offset {
 	if since := c.settings.Since; since.UnixMilli() > 0 {
 		return kgo.NewOffset().AfterMilli(since.UnixMilli())
 	}
@@ -143,17 +193,26 @@ func (c *consumer) read(ctx context.Context) error {
 	defer context.AfterFunc(c.leased, cancel)()
 	for interval.Err() == nil {
 		fetches := c.reader.PollRecords(interval, connector.BatchSize)
+
+		// First, since the records behind a loss may look like the next ones.
+		stopped := c.stopIfOutOfStep(fetches.Errors())
 		if messages := c.decode(fetches); len(messages) > 0 {
 			if err := c.inbox.Take(ctx, messages); err != nil {
 				return err
 			}
 		}
 		for _, failed := range fetches.Errors() {
-			if c.topics[failed.Topic] != nil {
+			switch {
+			case outOfStep(failed.Err):
+			case c.topics[failed.Topic] != nil:
 				c.drop(failed.Topic, failed.Err)
-			} else if !errors.Is(failed.Err, interval.Err()) {
+			case !errors.Is(failed.Err, interval.Err()):
 				return failed.Err
 			}
+		}
+		if stopped {
+			pace.Sleep(ctx, relocatePause)
+			break
 		}
 	}
 	return ctx.Err()
@@ -170,10 +229,12 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 			}
 			for _, p := range fetched.Partitions {
 				for _, k := range p.Records {
-					if !c.advance(t, k, p.LogStartOffset) {
+					progress := c.advance(t, k, p.LogStartOffset)
+					if progress == nil {
 						continue
 					}
 					if m := c.incoming(t, k); !connector.Passed(m.Properties, c.bridge.Cluster) {
+						m.Offset = progress.take(k)
 						messages = append(messages, m)
 					}
 				}
@@ -183,26 +244,42 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 	return messages
 }
 
-// advance notes k's offset as read, and reports whether to import k. The argument start is the
-// partition's oldest offset.
-func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
+// advance notes k's offset as read, and returns its partition if k is to be imported. The argument
+// start is the partition's oldest offset.
+func (c *consumer) advance(t *topic, k *kgo.Record, start int64) *partition {
 	if int(k.Partition) >= len(t.sources) {
-		return false
+		return nil
 	}
-	source := t.sources[k.Partition]
-	last, begun := c.offsets[source]
-	switch lost := min(start, k.Offset) - int64(last[0]) - 1; {
-	case !begun && (k.Attrs.IsControl() || k.Timestamp.UnixMilli() < c.settings.Since.UnixMilli()):
-		return false // check the time here too: if Since is in the future, Kafka just starts at the partition's end
-	case begun && k.Offset <= int64(last[0]) && t.identity.Label != t.identity.ID:
-		t.identity.Label = t.identity.ID // the stored offsets belong to an earlier topic of this name, which had no ID
+	p := c.partitions[t.sources[k.Partition]]
+
+	switch {
+	case !p.begun && (k.Attrs.IsControl() || k.Timestamp.UnixMilli() < c.settings.Since.UnixMilli()):
+		return nil // check the time here too: if Since is in the future, Kafka just starts at the partition's end
+	case p.begun && k.Offset < p.next:
+		c.compare(p, k)
+		return nil
+	case p.begun:
+		// Other gaps come from compaction and aborted transactions.
+		if lost := p.lostBefore(min(start, k.Offset)); lost > 0 {
+			c.bridge.ReportLoss("topic "+k.Topic, uint64(lost))
+		}
+	}
+
+	p.begun = true
+	p.unchecked = false
+	p.next = k.Offset + 1
+	if k.Attrs.IsControl() {
+		return nil
+	}
+	return p
+}
+
+// compare checks a record whose offset has been read before.
+func (c *consumer) compare(p *partition, k *kgo.Record) {
+	if p.unchecked && k.Offset == p.imported() && !p.fingerprint().matches(k) {
+		p.replaced = true
 		c.drop(k.Topic, nil)
-		return false
-	case begun && lost > 0:
-		c.bridge.ReportLoss("topic "+k.Topic, uint64(lost))
 	}
-	c.offsets[source] = connector.Offset{uint64(k.Offset)}
-	return !k.Attrs.IsControl()
 }
 
 func (c *consumer) incoming(t *topic, k *kgo.Record) connector.Incoming {
@@ -212,7 +289,6 @@ func (c *consumer) incoming(t *topic, k *kgo.Record) connector.Incoming {
 		Name:    k.Topic,
 		Key:     connector.Text(string(k.Key)),
 		Source:  t.sources[k.Partition],
-		Offset:  connector.Offset{uint64(k.Offset)},
 	}
 	m.SetHeaders(func(yield func(name, value string) bool) {
 		for _, h := range k.Headers {
@@ -243,8 +319,8 @@ func (c *consumer) identify(name, id string) identity {
 		return known
 	}
 	labels, label := map[string]bool{}, ""
-	for source := range c.offsets {
-		if rest, ok := strings.CutPrefix(source, name+"/"); ok {
+	for source, p := range c.partitions {
+		if rest, ok := strings.CutPrefix(source, name+"/"); ok && p.begun {
 			label, _, _ = strings.Cut(rest, "/")
 			labels[label] = true
 		}
@@ -260,12 +336,33 @@ func (c *consumer) identify(name, id string) identity {
 	return identity{id, id}
 }
 
-// storeIdentities stores the identities if they have changed.
-func (c *consumer) storeIdentities(ctx context.Context) error {
-	known := map[string]identity{}
+// topicNote is what the replicated state keeps about a topic.
+type topicNote struct {
+	identity
+	Restarts map[string]restart `json:"restarts,omitempty"` // by the partition's name
+}
+
+// storeNotes stores the topics' notes if they have changed.
+func (c *consumer) storeNotes(ctx context.Context) error {
+	known := map[string]topicNote{}
 	for name, t := range c.topics {
-		known[name] = t.identity
+		known[name] = topicNote{identity: t.identity}
 	}
+
+	// A topic that the rules have left out keeps its offsets, and so needs its shifts.
+	for source, p := range c.partitions {
+		if p.Shift == 0 && !p.restarted() {
+			continue
+		}
+		name, _, _ := strings.Cut(source, "/")
+		note := known[name]
+		if note.Restarts == nil {
+			note.Restarts = map[string]restart{}
+		}
+		note.Restarts[source] = p.restart
+		known[name] = note
+	}
+
 	if note, _ := json.Marshal(known); string(note) != c.bridge.Note.Get() { // encoding strings cannot fail
 		return c.bridge.Note.Set(ctx, string(note))
 	}

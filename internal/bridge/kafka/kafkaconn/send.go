@@ -29,13 +29,33 @@ const bisectTime = 2 * time.Second
 type entry struct {
 	kgo.Record
 	id      connector.RecordID
+	stamp   stamp
 	outcome *error
 }
 
 func (c *conn) Send(ctx context.Context, records []connector.Record, through connector.RecordID) ([]error, error) {
+	c.sending.Lock()
+	defer c.sending.Unlock()
+
+	outcomes, err := c.send(ctx, records, through)
+	if !errors.Is(err, errRestamp) {
+		return outcomes, err
+	}
+
+	// The bridge repeats the unsent records at once.
+	if c.id == "" {
+		return outcomes, nil
+	}
+	return outcomes, c.abort(ctx)
+}
+
+func (c *conn) send(ctx context.Context, records []connector.Record, through connector.RecordID) ([]error, error) {
 	outcomes, batch := connector.Unsent(len(records)), make([]entry, len(records))
+	now := time.Now()
 	for i := range records {
-		batch[i] = entry{c.encode(&records[i]), records[i].ID, &outcomes[i]}
+		r := &records[i]
+		batch[i] = entry{Record: c.encode(r), id: r.ID, stamp: c.stampFor(r.Target, now), outcome: &outcomes[i]}
+		batch[i].Timestamp = batch[i].stamp.of(r, now)
 		if err := c.check(&batch[i].Record); err != nil {
 			outcomes[i] = &connector.Refusal{Reason: err.Error()}
 		}
@@ -60,7 +80,7 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, through con
 func (c *conn) waits(e entry) bool { return !c.found[e.Topic] }
 
 func (c *conn) encode(r *connector.Record) kgo.Record {
-	k := kgo.Record{Topic: r.Target, Key: []byte(r.Key), Timestamp: r.Time, Headers: make([]kgo.RecordHeader, 0, 8)}
+	k := kgo.Record{Topic: r.Target, Key: []byte(r.Key), Headers: make([]kgo.RecordHeader, 0, 8)}
 	if c.settings.Format == "json" {
 		k.Value = r.JSON(c.bridge, r.Topic)
 	} else {
@@ -97,8 +117,7 @@ func (c *conn) check(k *kgo.Record) error {
 func rejected(err error) bool {
 	code, _ := errors.AsType[*kerr.Error](err)
 	return slices.Contains([]*kerr.Error{
-		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord,
-		kerr.InvalidTimestamp, kerr.InvalidTopicException,
+		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTopicException,
 	}, code)
 }
 
@@ -149,6 +168,10 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 		rest, step = batch, max(step/4, 1) // each record fits alone, so send smaller parts
 	}
 	err := c.withTimeout(ctx, func(ctx context.Context) error {
+		// Only now, since the client may have reconnected for the records.
+		if err := retry(ctx, func() error { return c.checkPosition(ctx) }); err != nil {
+			return err
+		}
 		if err := retry(ctx, func() error { return c.storePositions(ctx, c.positions(batch, through)) }); err != nil {
 			return fmt.Errorf("store the position in group %s: %w", c.id, err)
 		}
@@ -161,6 +184,8 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 		*batch[i].outcome = nil
 	}
 	c.committed = cmp.Or(through, c.committed)
+	c.kept.topic = batch[0].Topic
+	c.kept.serial = c.serial
 	return nil
 }
 
@@ -201,8 +226,12 @@ func (c *conn) abort(ctx context.Context) error {
 // produce then restarts it.
 func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ error) {
 	results, err := c.flush(ctx, batch)
+	restamped := false
 	for i, result := range results {
 		switch {
+		case errors.Is(result, kerr.InvalidTimestamp):
+			c.restamp(&batch[i])
+			restamped = true
 		case rejected(result):
 			suspects = append(suspects, batch[i])
 			if len(batch) == 1 {
@@ -217,6 +246,9 @@ func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ 
 		case c.id == "":
 			*batch[i].outcome = nil
 		}
+	}
+	if err == nil && restamped {
+		return nil, errRestamp
 	}
 	if err == nil && suspects != nil && c.id != "" {
 		err = c.restart(ctx)

@@ -108,12 +108,12 @@ func (c *conn) listen(
 	group, ctx := errgroup.WithContext(ctx)
 	defer c.closeOnCancel(ctx)()
 	queue := connector.NewQueue[*goredis.Message]()
-	group.Go(func() error { return queue.Drain(ctx, take) })
+	group.Go(c.bridge.Guarded(func() error { return queue.Drain(ctx, take) }))
 	if c.subscription != nil {
-		group.Go(func() error { return c.fill(ctx, queue) })
+		group.Go(c.bridge.Guarded(func() error { return c.fill(ctx, queue) }))
 	}
 	if beside != nil {
-		group.Go(func() error { return beside(ctx) })
+		group.Go(c.bridge.Guarded(func() error { return beside(ctx) }))
 	}
 	return group.Wait()
 }

@@ -3,16 +3,16 @@
 package redisconn
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -23,16 +23,24 @@ import (
 const readCount = 256
 
 func (st *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
+	group, ctx := errgroup.WithContext(ctx)
 	defer st.closeOnCancel(ctx)()
-	if len(st.bridge.In) == 0 {
-		<-ctx.Done()
-		return ctx.Err()
+	if st.bridge.Out {
+		group.Go(st.bridge.Guarded(func() error { return st.watchToken(ctx) }))
 	}
+	if len(st.bridge.In) > 0 {
+		group.Go(st.bridge.Guarded(func() error { return st.readStreams(ctx, inbox) }))
+	}
+	return group.Wait()
+}
+
+func (st *streams) readStreams(ctx context.Context, inbox connector.Inbox) error {
 	offsets, err := inbox.Offsets(ctx)
 	if err != nil {
 		return err
 	}
-	all := make([]*streamCursor, len(st.bridge.In))
+	notes := st.loadNotes()
+	var all []*streamCursor
 	for i, from := range st.bridge.In {
 		s := &streamCursor{
 			from:   i,
@@ -40,12 +48,20 @@ func (st *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 			source: fmt.Sprintf("%d/%s", st.settings.Database, from.Name),
 			count:  -1,
 		}
-		s.last, s.begun = offsets[s.source]
-		if !s.begun && st.settings.Since.UnixMilli() > 0 {
+		if stored, begun := offsets[s.source]; begun {
+			s.streamNote = notes[s.source]
+			s.resume(stored)
+		} else if st.settings.Since.UnixMilli() > 0 {
 			s.last = connector.Offset{uint64(st.settings.Since.UnixMilli() - 1), math.MaxUint64}
 		}
-		all[i] = s
+
+		// The first rule for a stream applies.
+		if !slices.ContainsFunc(all, func(other *streamCursor) bool { return other.name == s.name }) {
+			all = append(all, s)
+		}
 	}
+	st.cursors = all
+
 	var readable []*streamCursor
 	for probed := (time.Time{}); err == nil; {
 		if len(readable) < len(all) && time.Since(probed) >= blockTime {
@@ -73,6 +89,12 @@ type streamCursor struct {
 	last         connector.Offset
 	begun        bool  // an entry has been read, and last is its ID
 	count        int64 // how many entries the stream has had up to last, including deleted ones; -1: unknown
+
+	// See rollback.go.
+	streamNote
+	stored  connector.Offset // the offset of the last imported entry
+	taken   sample           // the last entry that is on its way to the inbox
+	checked time.Time
 }
 
 func entryID(o connector.Offset) string { return fmt.Sprintf("%d-%d", o[0], o[1]) }
@@ -88,7 +110,7 @@ func (st *streams) probe(ctx context.Context, all []*streamCursor) (readable []*
 		err := st.client.Do(ctx, "XREAD", "STREAMS", s.name, "$").Err()
 		if err == nil || errors.Is(err, redis.Nil) {
 			readable, err = append(readable, s), nil
-			st.findLoss(ctx, s, nil)
+			st.findLoss(s, nil, st.state(ctx, s))
 		} else if !connector.Refused(outcome(err)) {
 			return nil, err
 		}
@@ -109,38 +131,79 @@ func (st *streams) read(ctx context.Context, streams []*streamCursor, inbox conn
 	if err != nil && !errors.Is(err, redis.Nil) {
 		return err
 	}
-	var messages []connector.Incoming
+	found := map[string][]any{}
 	for _, stream := range reply {
 		name, entries := named(stream)
-		for _, s := range streams {
-			if s.name != name {
-				continue
-			}
-			read := make([]connector.Offset, len(entries))
-			for i, entry := range entries {
-				id, fields := named(entry)
-				read[i], err = parseID(id)
-				if err != nil {
-					return fmt.Errorf("stream %s: not the ID of an entry: %.60q", name, id)
-				}
-				m := connector.Incoming{
-					Message: message(st.bridge.In[s.from], fields),
-					From:    s.from,
-					Name:    name,
-					Source:  s.source,
-					Offset:  read[i],
-				}
-				if !connector.Passed(m.Properties, st.bridge.Cluster) {
-					messages = append(messages, m)
-				}
-			}
-			st.findLoss(ctx, s, read)
+		found[name] = entries
+	}
+
+	var messages []connector.Incoming
+	moved := false
+	for _, s := range streams {
+		before := s.streamNote
+		if messages, err = st.appendMessages(ctx, messages, s, found[s.name]); err != nil {
+			return err
+		}
+		moved = moved || s.Shift != before.Shift || s.At != before.At || s.From != before.From
+	}
+
+	// The next connection cannot interpret the new offsets without the note.
+	if moved {
+		if err := st.storeNotes(ctx); err != nil {
+			return err
 		}
 	}
-	if messages == nil {
-		return nil
+	if messages != nil {
+		if err := inbox.Take(ctx, messages); err != nil {
+			return err
+		}
 	}
-	return inbox.Take(ctx, messages)
+
+	for _, s := range streams {
+		s.Latest = cmp.Or(s.taken, s.Latest)
+		s.taken = sample{}
+	}
+	if time.Since(st.noted) >= noteInterval {
+		_ = st.storeNotes(ctx) // older samples only show less
+	}
+	return nil
+}
+
+// appendMessages appends the entries that were read from a stream, unless that has gone back.
+func (st *streams) appendMessages(
+	ctx context.Context, messages []connector.Incoming, s *streamCursor, entries []any,
+) ([]connector.Incoming, error) {
+	if len(entries) == 0 && time.Since(s.checked) < blockTime {
+		return messages, nil
+	}
+
+	s.checked = time.Now()
+	state := st.state(ctx, s)
+	if state != nil && st.checkRollback(s, state) || len(entries) == 0 {
+		return messages, nil
+	}
+
+	read := make([]connector.Offset, len(entries))
+	for i, entry := range entries {
+		id, fields := named(entry)
+		var err error
+		if read[i], err = parseID(id); err != nil {
+			return nil, fmt.Errorf("stream %s: not the ID of an entry: %.60q", s.name, id)
+		}
+
+		m := connector.Incoming{Message: message(st.bridge.In[s.from], fields), From: s.from, Name: s.name, Source: s.source}
+		if connector.Passed(m.Properties, st.bridge.Cluster) {
+			continue
+		}
+		if m.Offset, err = s.offsetOf(read[i]); err != nil {
+			return nil, err
+		}
+		messages = append(messages, m)
+	}
+
+	s.taken = sampleOf(entries[len(entries)-1])
+	st.findLoss(s, read, state)
+	return messages, nil
 }
 
 // message converts the fields of a stream entry to a message. Without a field "payload", the
@@ -163,7 +226,7 @@ func message(from connector.From, fields []any) connector.Message {
 		}
 	}
 	if m.Payload == nil {
-		m.Payload, _ = json.Marshal(maps.Collect(all)) // encoding strings cannot fail
+		m.Payload = connector.FieldsObject(all)
 	}
 	m.SetHeaders(all)
 	return m
@@ -186,8 +249,8 @@ func text(reply any) string {
 // findLoss advances the cursor past the entries just read, and reports a loss if earlier ones were
 // deleted unread. Entry IDs do not reveal gaps, so it uses Redis 7's count of all entries ever
 // added. Without that count, it presumes a loss if the last entry read before is gone.
-func (st *streams) findLoss(ctx context.Context, s *streamCursor, read []connector.Offset) {
-	begun := s.begun
+func (st *streams) findLoss(s *streamCursor, read []connector.Offset, state *streamState) {
+	begun := s.begun && s.last != connector.Offset{} // zero if the stream was made anew
 	counted := s.count >= 0
 	n := int64(len(read))
 	if n > 0 {
@@ -196,10 +259,11 @@ func (st *streams) findLoss(ctx context.Context, s *streamCursor, read []connect
 	if counted {
 		s.count += n
 	}
-	info, err := st.client.XInfoStream(ctx, s.name).Result()
-	if err != nil { // the Redis user may not be allowed to run XINFO; any other error will also hit the next read
+	if state == nil {
 		return
 	}
+
+	info := &state.info
 	count := s.count
 	first, _ := parseID(info.FirstEntry.ID) // zero if the stream is empty
 	switch {

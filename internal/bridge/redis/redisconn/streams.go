@@ -9,16 +9,21 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // The bridge keeps its state in a Redis hash, whose key is the bridge's ID. These are the
 // hash's fields.
 const (
-	ownerField    = "owner" // a random token of the newest connection; only that connection may write
+	// ownerField has a random token of the newest connection; only that connection may write. Each
+	// commit changes the token, so that a snapshot has another.
+	ownerField    = "owner"
 	positionField = "place"
 	// targetPositionField plus a stream's name is a field that holds the ID of that stream's last
 	// record, and Bridge.RulesHash.
@@ -31,12 +36,18 @@ var errFenced = errors.New("another node has taken over the bridge, or Redis has
 // transaction, and reads entries by ID.
 type streams struct {
 	*conn
-	token           string
 	targetPositions map[string]connector.RecordID
+
+	sending sync.Mutex // guards token; held during the requests that use it
+	token   string
+
+	// Only Receive uses these.
+	cursors []*streamCursor
+	noted   time.Time // when storeNotes was last called
 }
 
 func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
-	c := &streams{base, rand.Text(), map[string]connector.RecordID{}}
+	c := &streams{conn: base, token: rand.Text(), targetPositions: map[string]connector.RecordID{}}
 	if !c.bridge.Out {
 		return c, nil
 	}
@@ -69,6 +80,9 @@ func (st *streams) TargetPositions() map[string]connector.RecordID { return st.t
 
 func (st *streams) Send(ctx context.Context, records []connector.Record, through connector.RecordID) ([]error, error) {
 	defer st.closeOnCancel(ctx)()
+	st.sending.Lock()
+	defer st.sending.Unlock()
+
 	outcomes := connector.Unsent(len(records))
 	err := st.client.Watch(ctx, func(tx *redis.Tx) error {
 		if err := st.check(ctx, tx, records, outcomes); err != nil || slices.ContainsFunc(outcomes, connector.Refused) {
@@ -80,6 +94,35 @@ func (st *streams) Send(ctx context.Context, records []connector.Record, through
 		err = errFenced
 	}
 	return outcomes, err
+}
+
+// watchToken returns an error once Redis no longer has this connection's token. The library replaces
+// broken sockets by itself, so an idle bridge would not notice a restart otherwise.
+func (st *streams) watchToken(ctx context.Context) error {
+	for pace.Sleep(ctx, blockTime) {
+		if err := st.checkToken(ctx); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (st *streams) checkToken(ctx context.Context) error {
+	if !st.sending.TryLock() {
+		return nil // Send checks it
+	}
+	defer st.sending.Unlock()
+	return st.compareToken(st.client.HGet(ctx, st.bridge.ID(), ownerField))
+}
+
+func (st *streams) compareToken(owner *redis.StringCmd) error {
+	if err := owner.Err(); err != nil && !errors.Is(err, redis.Nil) {
+		return err
+	}
+	if owner.Val() != st.token {
+		return errFenced
+	}
+	return nil
 }
 
 // check makes sure that this is the newest connection, and refuses records whose target key cannot
@@ -95,11 +138,8 @@ func (st *streams) check(ctx context.Context, tx *redis.Tx, records []connector.
 		}
 	}
 	_, _ = pipe.Exec(ctx) // errors are read from each command below
-	if err := owner.Err(); err != nil && !errors.Is(err, redis.Nil) {
+	if err := st.compareToken(owner); err != nil {
 		return err
-	}
-	if owner.Val() != st.token {
-		return errFenced
 	}
 	for i := range records {
 		if err := outcome(probes[records[i].Target].Err()); connector.Refused(err) {
@@ -133,7 +173,8 @@ func (st *streams) commit(
 			positions[targetPositionField+records[i].Target] = records[i].ID.String() + rules
 		}
 	}
-	store := []any{"HSET", st.bridge.ID()}
+	token := rand.Text()
+	store := []any{"HSET", st.bridge.ID(), ownerField, token}
 	for field, position := range positions {
 		store = append(store, field, position)
 	}
@@ -151,6 +192,8 @@ func (st *streams) commit(
 		}
 		return whyAborted(added, err)
 	}
+
+	st.token = token
 	for i := range records {
 		outcomes[i] = added[i].Err()
 		if outcomes[i] != nil {

@@ -1,0 +1,424 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/bridges"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// A remote system with Traits.Commits may return from a snapshot, with an older position than it has
+// confirmed. The owner then "rewinds": it reads its own history from that position on, and so sends
+// the missing records before all new ones. What the history lacks is reported as lost.
+//
+// The replicated position never goes back, and confirmed stays until the rewind is over. So if the
+// owner fails meanwhile, the next one finds the same difference, and continues.
+
+// rewind is the state of a rewind. Only the goroutine that sends uses it.
+type rewind struct {
+	present confirmed // what the remote system has by now
+	end     uint64    // all before this index had been finished
+
+	// These were not sent the first time either.
+	skipped     []bridges.Loss
+	deadLetters map[string]bool // by ID
+
+	inspected map[string]bool // the targets that this connection has asked about
+}
+
+// omits reports whether a record is left out of the rewind, which may be nil.
+func (rw *rewind) omits(r *connector.Record) bool {
+	if rw == nil {
+		return false
+	}
+
+	covers := func(l bridges.Loss) bool { return l.First <= r.ID.Index && r.ID.Index <= l.Last }
+	return slices.ContainsFunc(rw.skipped, covers) || len(rw.deadLetters) > 0 && rw.deadLetters[r.ID.String()]
+}
+
+// synchronize makes the window continue where a new connection's remote system has stopped.
+func (o *owner) synchronize(ctx context.Context, conn connector.Conn) error {
+	present := confirmed{Position: conn.Committed(), Last: conn.Committed(), Rules: o.rules}
+	if committer, ok := conn.(connector.PartialCommitter); ok {
+		for target, id := range committer.TargetPositions() {
+			present.add(&connector.Record{ID: id, Target: target}, connector.RecordID{}, o.rules)
+		}
+	}
+
+	o.committed = o.loadTargetPositions(conn)
+	if o.rewind != nil {
+		o.rewind.present = present
+		clear(o.rewind.inspected)
+	}
+
+	if o.plan.Traits.Commits {
+		if err := o.rewindIfBehind(ctx, conn, present); err != nil {
+			return err
+		}
+	}
+	o.resume(present.Position)
+	return nil
+}
+
+// rewindIfBehind compares what the remote system has now with what it has confirmed.
+func (o *owner) rewindIfBehind(ctx context.Context, conn connector.Conn, present confirmed) error {
+	known := o.confirmations.get()
+
+	// A store that the operator has exchanged gets only the backlog.
+	store := fmt.Sprintf("%.8x", sha256.Sum256([]byte(o.cfg.Cluster+o.plan.Traits.Store)))
+	if known.Store != store {
+		present.Store = store
+		present.First, _ = o.window.progress()
+		present.ExemptLast = present.First - 1
+		present.ExemptFirst = present.Position.Index
+
+		// The position may be from before a restore of this cluster, whose indexes are used again.
+		if present.Last.Index >= present.First {
+			present.Position = connector.RecordID{}
+			present.Last = connector.RecordID{}
+		}
+		o.confirmations.update(func(c *confirmed) { *c = present })
+		return nil
+	}
+
+	// Under other rules, the connection does not return the positions of single targets.
+	behind := before(present.Position, known.Position) || known.Rules == o.rules && before(present.Last, known.Last)
+	if !behind {
+		return nil
+	}
+
+	from, missing := known.missingAfter(present.Position)
+	rw := &rewind{
+		present:     present,
+		end:         o.window.reached(),
+		skipped:     o.state().Losses,
+		deadLetters: o.deadLetterIDs(),
+		inspected:   map[string]bool{},
+	}
+
+	// If the newest record is still there, only the position has gone.
+	if target := string(known.Target); target != "" {
+		if err := o.inspect(ctx, conn, rw, target); err != nil {
+			return err
+		}
+		if o.committed.has(&connector.Record{ID: known.Last, Target: target}) {
+			missing = history.Range{}
+		}
+	}
+
+	o.log.Warn("remote system is back at an older position; sending again what it lacks",
+		zap.Uint64("remote_place", present.Position.Index), zap.Uint64("confirmed", known.Last.Index))
+	o.rewind = rw
+	o.window.rewind(from, missing, o.state())
+	o.holdHistory()
+	return nil
+}
+
+// missingAfter returns where to continue if the store has only a position, which may be zero. It also
+// returns the indexes whose records are lost unless they are sent again.
+func (c *confirmed) missingAfter(position connector.RecordID) (from connector.RecordID, missing history.Range) {
+	from = position
+	from.Number++
+	missing = history.Range{First: min(position.Index+1, c.Last.Index), Last: c.Last.Index}
+	if position == (connector.RecordID{}) {
+		from = connector.RecordID{Index: c.First}
+		missing.First = c.First
+	}
+
+	if c.ExemptFirst <= missing.First && missing.First <= c.ExemptLast {
+		from = connector.RecordID{Index: c.ExemptLast + 1}
+		missing.First = from.Index
+	}
+	return from, missing
+}
+
+func (o *owner) deadLetterIDs() map[string]bool {
+	ids := map[string]bool{}
+	prefix := bridges.RefusedTopics(o.spec.Name)
+	_ = o.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		m.Retained(prefix+"+", "", func(r replica.Retained) bool {
+			ids[strings.TrimPrefix(r.Message.Topic, prefix)] = true
+			return len(ids) < maxDeadLetters
+		})
+	})
+	return ids
+}
+
+// inspectTargets finds out which records of a batch the remote system still has, during a rewind.
+func (o *owner) inspectTargets(ctx context.Context, conn connector.Conn, batch []*connector.Record) error {
+	if o.rewind == nil {
+		return nil
+	}
+
+	for _, r := range batch {
+		if err := o.inspect(ctx, conn, o.rewind, r.Target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errUndecided = errors.New("the bridge's position is gone, and the target may have lost messages")
+
+// inspect asks for a target's newest record, and makes that the target's position.
+func (o *owner) inspect(ctx context.Context, conn connector.Conn, rw *rewind, target string) error {
+	inspector, ok := conn.(connector.Inspector)
+	if !ok || rw.inspected[target] {
+		return nil
+	}
+
+	newest, err := inspector.Newest(ctx, target, func(id connector.RecordID) bool { return o.mayHaveSent(id, target) })
+	if errors.Is(err, connector.ErrUndecided) {
+		// Sending them again could break the promise of exactly once.
+		newest = connector.RecordID{Index: rw.end - 1, Number: math.MaxUint32}
+		if o.showLoss(target, errUndecided) {
+			o.log.Warn("cannot tell what the remote system has lost; sending nothing again",
+				zap.String("part", printable(target)))
+		}
+	} else if err != nil {
+		return fmt.Errorf("look for the last message in %.80q: %w", target, err)
+	}
+
+	if len(rw.inspected) == maxRemembered {
+		clear(rw.inspected)
+	}
+	rw.inspected[target] = true
+	if before(o.committed[target], newest) {
+		o.committed[target] = newest
+	}
+	return nil
+}
+
+// mayHaveSent reports whether a record in a target may be from this bridge, and not from another one
+// of the cluster.
+func (o *owner) mayHaveSent(id connector.RecordID, target string) bool {
+	e, err := o.cfg.History.Entry(id.Index)
+	if err != nil {
+		return !errors.Is(err, history.ErrNotYet)
+	}
+
+	return slices.ContainsFunc(o.appendRecords(nil, id.Index, e), func(r *connector.Record) bool {
+		return r.ID == id && r.Target == target
+	})
+}
+
+// noteCommit records the outcomes of a Send. It must be called before the window finishes the
+// records, so that no stored position is ahead of confirmed.
+func (o *owner) noteCommit(records []connector.Record, outcomes []error, through connector.RecordID) {
+	if !o.plan.Traits.Commits {
+		return
+	}
+
+	var last *connector.Record
+	for i := range records {
+		if outcomes[i] != nil {
+			through = connector.RecordID{}
+		} else if last == nil || before(last.ID, records[i].ID) {
+			last = &records[i]
+		}
+	}
+	if last == nil {
+		return
+	}
+
+	o.confirmations.update(func(c *confirmed) { c.add(last, through, o.rules) })
+	if o.rewind != nil {
+		o.rewind.present.add(last, through, o.rules)
+	}
+}
+
+// endRewindIfDone lowers confirmed to what the remote system has, once nothing is left to send again.
+func (o *owner) endRewindIfDone() {
+	if o.rewind == nil || o.window.rewoundTo() > 0 {
+		return
+	}
+
+	present := o.rewind.present
+	o.rewind = nil
+	o.confirmations.update(func(c *confirmed) {
+		if before(present.Position, c.Position) {
+			c.Position = present.Position
+		}
+		if before(present.Last, c.Last) {
+			c.Last = present.Last
+			c.Target = present.Target
+			c.Rules = present.Rules
+		}
+	})
+}
+
+// follow makes the window skip what is before the bridge's replicated position.
+func (o *owner) follow(s *bridges.Bridge) { o.reportUnsent(o.window.follow(s)) }
+
+var errUnsent = errors.New("the remote system has lost messages that the bridge cannot send again")
+
+// reportUnsent reports indexes that the remote system has lost for good. The range may be zero.
+func (o *owner) reportUnsent(lost history.Range) {
+	if lost.Last == 0 {
+		return
+	}
+
+	o.log.Warn("remote system has lost messages, and the bridge cannot send them again",
+		zap.Uint64("first", lost.First), zap.Uint64("last", lost.Last),
+		zap.String("remedy", "let that system sync its writes, or keep a history with --keep-stream"))
+	o.recordLoss(loss.BridgeGap, lost.Last-lost.First+1)
+	o.showLoss("sent messages", errUnsent)
+
+	o.confirmations.update(func(c *confirmed) {
+		adjacent := c.Lost && c.ExemptLast+1 == lost.First
+		if !adjacent {
+			c.ExemptFirst = lost.First
+		}
+		c.ExemptLast = lost.Last
+		c.Lost = true
+	})
+}
+
+// holdHistory keeps the history from deleting what this node still has to send again.
+func (o *owner) holdHistory() {
+	o.bridges.rewinds.set(o.spec.Name, o.window.rewoundTo())
+}
+
+// windowRewind is the window's part of a rewind.
+type windowRewind struct {
+	end     uint64        // the position before the rewind; 0 if there is none
+	missing history.Range // see confirmed.missingAfter
+	skipped uint64        // bridges.Bridge.Lost at its beginning
+}
+
+// lostIn returns the missing indexes from first up to before end, or zero.
+func (rw *windowRewind) lostIn(first, end uint64) history.Range {
+	lost := history.Range{First: max(first, rw.missing.First), Last: min(end-1, rw.missing.Last)}
+	if lost.First > lost.Last {
+		return history.Range{}
+	}
+	return lost
+}
+
+// rewind empties the window, and makes reading continue at an earlier record. No batch may be
+// in flight.
+func (w *window) rewind(from connector.RecordID, missing history.Range, s *bridges.Bridge) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	// An Advance with the present position may be on its way.
+	w.rewound = windowRewind{end: max(w.rewound.end, w.position(), s.Position), missing: missing, skipped: s.Lost}
+
+	w.next = from.Index
+	w.floor = from
+	w.fresh = container.FIFO[*connector.Record]{}
+	clear(w.lanes)
+	w.gaps = nil
+	w.count = 0
+	w.bytes = 0
+	w.beyond = recordCounter{}
+	w.freed.Raise()
+}
+
+// reached returns the highest position that the window has had.
+func (w *window) reached() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(w.rewound.end, w.position())
+}
+
+// rewoundTo returns the first index that has yet to be sent again, or 0 if no rewind is under way.
+func (w *window) rewoundTo() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.rewoundToLocked()
+}
+
+func (w *window) rewoundToLocked() uint64 {
+	if w.rewound.end == 0 {
+		return 0
+	}
+	if position := w.position(); position < w.rewound.end {
+		return position
+	}
+
+	w.rewound = windowRewind{}
+	return 0
+}
+
+// follow forgets the records before a bridge's position, except during a rewind. If an operator or the
+// limit skips the backlog, that ends the rewind, and follow returns what is lost by that.
+func (w *window) follow(s *bridges.Bridge) (lost history.Range) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if position := w.rewoundToLocked(); position > 0 {
+		if s.Lost <= w.rewound.skipped {
+			return history.Range{}
+		}
+		lost = w.rewound.lostIn(position, min(w.rewound.end, s.Position))
+		w.rewound.skipped = s.Lost
+	}
+	w.skipLocked(connector.RecordID{Index: s.Position})
+	return lost
+}
+
+// passLost makes a rewind continue after a part of the history that could not be read. It returns
+// what is lost by that, and false if the index is not part of a rewind.
+func (w *window) passLost(from uint64, cause error) (lost history.Range, passed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if from >= w.rewound.end {
+		return history.Range{}, from > w.next // a rewind has begun since the read
+	}
+	if from != w.next {
+		return history.Range{}, true
+	}
+
+	w.next = w.rewound.end
+	if gap, ok := errors.AsType[*history.GapError](cause); ok && gap.Next > from {
+		w.next = min(w.next, gap.Next)
+	}
+	return w.rewound.lostIn(from, w.next), true
+}
+
+// rewindHolds has the first index that each rewind on this node needs. It is safe for concurrent use.
+type rewindHolds struct {
+	first atomic.Uint64 // the lowest of them, or 0
+
+	mu     sync.Mutex
+	byName map[string]uint64
+}
+
+// set records the index of a bridge; 0 removes it.
+func (h *rewindHolds) set(name string, index uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.byName[name] == index {
+		return
+	}
+
+	if h.byName == nil {
+		h.byName = map[string]uint64{}
+	}
+	h.byName[name] = index
+	if index == 0 {
+		delete(h.byName, name)
+	}
+
+	var first uint64
+	for _, held := range h.byName {
+		first = min(cmp.Or(first, math.MaxUint64), held)
+	}
+	h.first.Store(first)
+}

@@ -1,0 +1,152 @@
+//go:build unix
+
+package bridges_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
+)
+
+const rollbackConfig = `
+[[bridge]]
+name = "b"
+retry-max = "200ms"
+out = [{ filter = "out/+", to = "{2}" }]
+`
+
+// awaitPayloads waits until a list has at least as many payloads as are wanted, and compares them.
+func awaitPayloads(t *testing.T, list func() []string, want ...string) {
+	t.Helper()
+	kit.Comes(kit.Patience, func() bool { return len(list()) >= len(want) })
+	if got := list(); !slices.Equal(got, want) {
+		t.Fatalf("the remote system has %.200q, want %q", got, want)
+	}
+}
+
+// awaitPosition waits until the cluster has stored a position after all that was published.
+func (s *site) awaitPosition() bridge.Bridge {
+	s.t.Helper()
+	status, err := s.Status(s.at)
+	s.check(err)
+	return s.await("b", "the position", func(b *bridge.Bridge) bool { return b.Place > status.Node.Index })
+}
+
+func TestRedisFromASnapshotGetsWhatItLacks(t *testing.T) {
+	t.Parallel()
+	redis := remotes.Redis(t)
+	orders := func() []string { return redis.Payloads("orders") }
+	s := start(t, 4, "--keep-stream", "1h")
+	s.apply(rollbackConfig+"redis.server = %q", redis.Addr)
+
+	// Redis has no snapshot yet, and no new message comes.
+	s.say("out/orders", "1", "2")
+	awaitPayloads(t, orders, "1", "2")
+	redis.Crash()
+	awaitPayloads(t, orders, "1", "2")
+
+	// What an operator has skipped stays out.
+	redis.Do("SAVE")
+	redis.Stop()
+	s.say("out/orders", "skipped")
+	s.run("skipped", "skip", "b", "--all")
+	redis.Start()
+	s.say("out/orders", "3", "4")
+	awaitPayloads(t, orders, "1", "2", "3", "4")
+
+	// Another node finds the older position, and a newer message waits.
+	owner := s.avoidOwner("b")
+	redis.Stop()
+	s.Stop(owner)
+	redis.Crash()
+	s.say("out/orders", "5")
+	redis.Start()
+	awaitPayloads(t, orders, "1", "2", "3", "4", "5")
+
+	// Only the position is evicted.
+	redis.Do("DEL", redis.Do("KEYS", "foxmq-*").([]any)[0])
+	s.say("out/orders", "6")
+	awaitPayloads(t, orders, "1", "2", "3", "4", "5", "6")
+
+	if b := s.awaitPosition(); b.Lost != nil {
+		t.Errorf("the bridge reports the loss of %+v", *b.Lost)
+	}
+}
+
+func TestWhatRedisHasLostAndTheHistoryLacksIsReported(t *testing.T) {
+	t.Parallel()
+	redis := remotes.Redis(t)
+	orders := func() []string { return redis.Payloads("orders") }
+	s := start(t, 1)
+	s.apply(rollbackConfig+"redis.server = %q", redis.Addr)
+
+	s.say("out/orders", "1")
+	awaitPayloads(t, orders, "1")
+	redis.Do("SAVE")
+	s.say("out/orders", strings.Repeat("x", 2<<20)) // it fills a segment
+	sent := s.awaitPosition().Place
+	s.Nodes[0].Await("the history to be deleted", func() bool {
+		bytes, known := s.Metrics(0)["history_bytes"]
+		return known && bytes < 1<<20
+	})
+
+	s.Stop(0)
+	redis.Crash()
+	s.Restart(0)
+	s.WaitReady(0)
+	s.say("out/orders", "3")
+	s.await("b", "the loss", func(b *bridge.Bridge) bool {
+		return b.Lost != nil && b.Lost.Last < sent && strings.Contains(b.Problem, "has lost messages")
+	})
+	awaitPayloads(t, orders, "1", "3")
+	s.awaitLog(0, "remote system has lost messages")
+
+	// The report stays, and is not made again.
+	s.awaitPosition()
+	s.Stop(0)
+	s.Restart(0)
+	s.WaitReady(0)
+	s.say("out/orders", "4")
+	awaitPayloads(t, orders, "1", "3", "4")
+	s.run("b: the remote system lost the indexes", "list")
+	s.await("b", "no problem", idle)
+}
+
+func TestKafkaGetsAgainOnlyWhatItLacks(t *testing.T) {
+	t.Parallel()
+	first := remotes.Kafka(t)
+	kafka := first
+	orders := func() []string { return container.Map(kafka.Read(), func(g remotes.Got) string { return g.Payload }) }
+	s := start(t, 1, "--keep-stream", "1h")
+	s.apply(rollbackConfig+"kafka.brokers = [%q]", first.Addr)
+
+	s.say("out/orders", "1", "2")
+	awaitPayloads(t, orders, "1", "2")
+	s.awaitPosition()
+
+	// The position has expired.
+	s.Stop(0)
+	expired := first.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.GroupIDNotFound, Count: -1})
+	s.Restart(0)
+	s.WaitReady(0)
+	s.awaitLog(0, "back at an older position")
+	expired.Remove()
+	s.say("out/orders", "3")
+	awaitPayloads(t, orders, "1", "2", "3")
+	s.say("out/orders", "4")
+	awaitPayloads(t, orders, "1", "2", "3", "4")
+	s.awaitPosition()
+
+	// All is gone, and no new message comes.
+	kafka = first.Replace(func(*remotes.KafkaServer) {})
+	awaitPayloads(t, orders, "1", "2", "3", "4")
+}
