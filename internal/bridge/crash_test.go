@@ -100,7 +100,8 @@ func TestAPanicRestartsOnlyItsBridge(t *testing.T) {
 			Stream: node, Node: node, Members: members, Losses: &loss.Ledger{}, Log: zap.New(core),
 			SecretsDir: t.TempDir(),
 			Loader: func(_ connector.Settings, b connector.Bridge) (connector.Dial, error) {
-				return func(context.Context, connector.Lease) (connector.Conn, error) { return remotes[b.Name], nil }, nil
+				conn := remotes[b.Name]
+				return func(context.Context, connector.Lease) (connector.Conn, error) { return conn, nil }, nil
 			},
 		})
 		node.history = history.Open(history.Config{Dir: t.TempDir(), Held: b.Observe})
@@ -110,12 +111,14 @@ func TestAPanicRestartsOnlyItsBridge(t *testing.T) {
 		set := &command.SetBridges{}
 		for _, name := range []string{"buggy", "sound"} {
 			config := `bridge = [{ name = "` + name + `", out = [{ filter = "#" }], webhook.url = "http://localhost" }]`
-			set.Specs = append(set.Specs, command.BridgeSpec{Name: name, Sends: true, Filters: []string{"#"}, Config: config})
+			spec := command.BridgeSpec{Name: name, Sends: true, Filters: []string{"#"}, Config: config}
+			set.Specs = append(set.Specs, spec)
 		}
 		rise := &command.Rise{Level: level.RobotBridges, Promises: []event.LevelPromise{{Level: level.RobotBridges}}}
 		_, _ = node.Order(t.Context(), fair.Key{}, rise, set, &command.Connect{Connection: 1, ClientID: "c"})
 		for _, topic := range []string{"before", "odd", "after"} {
-			_, _ = node.Order(t.Context(), fair.Key{}, &command.Publish{Connection: 1, Message: command.Message{Topic: topic}})
+			publish := &command.Publish{Connection: 1, Message: command.Message{Topic: topic}}
+			_, _ = node.Order(t.Context(), fair.Key{}, publish)
 		}
 
 		var running sync.WaitGroup
@@ -133,7 +136,8 @@ func TestAPanicRestartsOnlyItsBridge(t *testing.T) {
 			t.Fatalf("%d restarts in five minutes", logs.Len())
 		}
 		last := logs.All()[logs.Len()-1].ContextMap()
-		if last["bridge"] != "buggy" || last["topic"] != "odd" || !strings.Contains(last["stack"].(string), "buggyRemote") {
+		stack, _ := last["stack"].(string)
+		if last["bridge"] != "buggy" || last["topic"] != "odd" || !strings.Contains(stack, "buggyRemote") {
 			t.Errorf("the log has %v", last)
 		}
 

@@ -43,7 +43,7 @@ type window struct {
 	// Indexes before next that no member has; the position stops at each until it is skipped.
 	gaps []history.Range
 
-	rewound windowRewind // see rewind.go
+	rewound windowRewind // see rewind_window.go
 
 	count    int // records in fresh, lanes and flight
 	bytes    int

@@ -281,8 +281,8 @@ func refuseTimestamps(t *testing.T, s *remotes.KafkaServer, accepts func(milli i
 func TestKafkaGetsRecordsWhoseTimeItRefuses(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	for name, accepts := range map[string]func(int64) bool{
-		"the cluster's time is wrong":   func(milli int64) bool { return milli > 0 && milli < time.Now().UnixMilli()+hour },
-		"the node's clock is wrong too": func(milli int64) bool { return milli == -1 },
+		"wrong time":      func(milli int64) bool { return milli > 0 && milli < time.Now().UnixMilli()+hour },
+		"wrong clock too": func(milli int64) bool { return milli == -1 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			each(t, "kafka plain-kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {

@@ -29,7 +29,9 @@ type RedisServer struct {
 func Redis(t testing.TB) *RedisServer {
 	addr := kit.FreeAddr(t, "tcp")
 	_, port, _ := net.SplitHostPort(addr)
-	command := []string{"/usr/bin/redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", ""}
+	command := []string{
+		"/usr/bin/redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", "",
+	}
 	kill := Run(t, addr, command...)
 	s := &RedisServer{Relay: newRelay(t, addr), command: command, kill: kill, last: map[string]string{}}
 	s.Client = redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, ReadTimeout: kit.Patience})

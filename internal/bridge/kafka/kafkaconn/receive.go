@@ -74,7 +74,9 @@ func (c *conn) consume(ctx context.Context, inbox connector.Inbox) error {
 		return err
 	}
 	defer reader.Close()
-	r := &consumer{conn: c, reader: reader, inbox: inbox, partitions: map[string]*partition{}, topics: map[string]*topic{}}
+	r := &consumer{
+		conn: c, reader: reader, inbox: inbox, partitions: map[string]*partition{}, topics: map[string]*topic{},
+	}
 	var known map[string]topicNote
 
 	// An error is harmless: the note may be empty, or from another connector.

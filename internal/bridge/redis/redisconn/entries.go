@@ -191,7 +191,8 @@ func (st *streams) appendMessages(
 			return nil, fmt.Errorf("stream %s: not the ID of an entry: %.60q", s.name, id)
 		}
 
-		m := connector.Incoming{Message: message(st.bridge.In[s.from], fields), From: s.from, Name: s.name, Source: s.source}
+		m := connector.Incoming{From: s.from, Name: s.name, Source: s.source}
+		m.Message = message(st.bridge.In[s.from], fields)
 		if connector.Passed(m.Properties, st.bridge.Cluster) {
 			continue
 		}
