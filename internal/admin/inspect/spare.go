@@ -164,7 +164,7 @@ func JudgeSpare(all []Standing, without []int) Spare {
 		if s.Unready != "" {
 			answer.note("member %d %s", s.Member, s.Unready)
 		} else if s.Holdings == nil {
-			answer.note("member %d runs an older release, and is judged by its readiness", s.Member)
+			answer.note("member %d is judged by its readiness, since an older release compares no histories", s.Member)
 		} else if s.Fetches != "" {
 			answer.note("member %d %s", s.Member, s.Fetches)
 		}
