@@ -40,6 +40,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 	"github.com/foxmq/foxmq/internal/util/clock"
+	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
@@ -65,6 +66,7 @@ type instance struct {
 	sources         *sources.Sources
 	guard           *iplimit.Guard
 	repeats         repeats.Tracker
+	saves           *files.Retrier // for the files that the node can start without
 	store           *store.Store
 	space           *capacity.Disk
 	history         *history.Store
@@ -96,6 +98,8 @@ type instance struct {
 	askRoster      *rpc.Question[rosterRequest, users.RosterPage]
 	askLinks       *rpc.Question[nodeList, nodeList]
 
+	ruleSums []uint32 // see ruleFiles.Remember
+
 	revoked    *revoked.List
 	voter      *trustvote.Voter
 	othersKeys *identity.KeySearch
@@ -105,6 +109,8 @@ type instance struct {
 func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instance, error) {
 	i := &instance{server: s, options: &s.options, log: s.log, id: id, machine: machine, sources: s.sources}
 	i.running, i.stopped = context.WithCancel(context.Background())
+	i.saves = files.NewRetrier(i.log)
+	id.Saves = i.saves
 	i.digests = access.NewDigester(i.accessContent)
 	i.memory = memory.NewGauge(i.options.memoryLimit(machine))
 	i.guard = iplimit.New(iplimit.Config{
@@ -260,6 +266,7 @@ func (i *instance) listenerConfig() listener.Config {
 func (i *instance) listen() error {
 	c := i.listenerConfig()
 	c.Guard = i.guard
+	c.Saves = i.saves
 	c.Repeats = &i.repeats
 	c.Silent = i.silent
 	c.Network = i.machine.Network
@@ -318,6 +325,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { i.watchMemory(core); return nil })
 	group.Go(func() error { i.followMemory(core); return nil })
 	group.Go(func() error { i.monitor.Run(core); return nil })
+	group.Go(func() error { i.saves.Run(front); return nil })
 	group.Go(func() error { i.losses.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })

@@ -108,20 +108,27 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		return nil, listener.ExplainInUse(err, "admin-addr")
 	}
 
-	if cfg.Open {
-		// The foxmq commands find the generated token in the data directory. A failure, as on a
-		// full disk, is only logged.
-		if err := tokens.Save(i.id.DataDir, i.server.token, s.Addr().String()); err != nil {
+	i.saveForCommands(s.Addr().String(), cfg.Open)
+	return s, nil
+}
+
+// saveForCommands writes what the foxmq commands look for in the data directory: the admin address,
+// and the token if the node has generated it. A failure is only logged.
+func (i *instance) saveForCommands(addr string, generatedToken bool) {
+	dir := i.id.DataDir
+	if generatedToken {
+		saveToken := func() error { return tokens.Save(dir, i.tokens.OwnToken(), addr) }
+		if err := i.saves.Save(tokens.OwnFile, saveToken); err != nil {
 			i.log.Error("cannot save the admin token; set one with --admin-token-file", zap.Error(err))
 		}
 	} else {
 		// Without this note, commands still give the configured token to the configured address.
-		_ = tokens.SaveAddr(i.id.DataDir, s.Addr().String())
+		_ = i.saves.Save(tokens.AddrFile, func() error { return tokens.SaveAddr(dir, addr) })
 	}
-	if err := i.saveFallbackAddr(s.Addr().String()); err != nil {
-		cfg.Logger.Warn("cannot note the admin address for commands; name it with --admin-addr", zap.Error(err))
+
+	if err := i.saveFallbackAddr(addr); err != nil {
+		i.log.Named("admin").Warn("cannot note the admin address for commands; name it with --admin-addr", zap.Error(err))
 	}
-	return s, nil
 }
 
 // saveFallbackAddr writes the admin address to a file for the foxmq commands if the listener has
@@ -131,7 +138,7 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 func (i *instance) saveFallbackAddr(addr string) error {
 	path := filepath.Join(i.id.DataDir, admin.FallbackFile)
 	if i.options.AdminFallback && addr != admin.DefaultAddr {
-		return files.Write(files.File{Path: path, Data: []byte(addr + "\n"), Mode: 0o644})
+		return i.saves.Write(files.File{Path: path, Data: []byte(addr + "\n"), Mode: 0o644})
 	}
 	return files.UnlessMissing(os.Remove(path))
 }
@@ -329,6 +336,7 @@ func (i *instance) reading() inspect.Reading {
 	s := i.monitor.Status()
 	reading := s.Reading(i.historySettings.Keep, time.Since(i.server.createdAt))
 	reading.Node.History.Cramped = i.history.Cramped()
+	reading.Node.Aside = s.Store.Aside
 	reading.FollowerMessages = i.node.FollowerMessages()
 	return reading
 }

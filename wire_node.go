@@ -40,7 +40,7 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 	// After a rollback, an earlier release would remove the history if it could not read the value.
 	saved := i.historySettings
 	saved.Keep = config.PortableRetention(saved.Keep)
-	if err := saved.Save(dir); err != nil {
+	if err := i.saves.Save(store.HistorySettings, func() error { return saved.Save(dir) }); err != nil {
 		log.Warn("cannot save keep-stream; set it at the next start, too", zap.Error(err))
 	}
 
@@ -138,7 +138,7 @@ func (i *instance) openStore() (*store.Store, error) {
 		Level:         cmp.Or(i.machine.Level, level.Highest),
 		Used: func() {
 			// The directory may be read-only; then only the peers know that this node had data.
-			if err := id.Remember(); err != nil {
+			if err := i.saves.Save(id.HistoryFile(), id.Remember); err != nil {
 				log.Info("cannot note beside the key that this node has data", zap.Error(err))
 			}
 		},
@@ -147,7 +147,7 @@ func (i *instance) openStore() (*store.Store, error) {
 		return nil, err
 	}
 
-	err = saveIdentity(s, id)
+	err = i.saves.Save(store.IdentityFile, func() error { return saveIdentity(s, id) })
 	switch {
 	case err != nil && id.Moved():
 		return nil, errors.Join(err, s.Close())

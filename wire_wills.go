@@ -30,12 +30,16 @@ func (f ruleFiles) Checksum() uint32 {
 	return crc32.Update(sum, crc32.IEEETable, f.sources.MosquittoRights())
 }
 
-// Remember implements broker.RuleFiles.
+// Remember implements broker.RuleFiles. It reads the file only once, since a save may still be due.
 func (f ruleFiles) Remember(checksum uint32) (former []uint32) {
 	path := filepath.Join(f.id.DataDir, formerRulesFile)
-	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &former) != nil {
-		former = nil
+	if f.ruleSums == nil {
+		if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &f.ruleSums) != nil {
+			f.ruleSums = nil
+		}
 	}
+
+	former = slices.Clone(f.ruleSums)
 	if last := len(former) - 1; last >= 0 && former[last] == checksum {
 		return former[:last]
 	}
@@ -43,9 +47,10 @@ func (f ruleFiles) Remember(checksum uint32) (former []uint32) {
 	former = slices.DeleteFunc(former, func(c uint32) bool { return c == checksum })
 	former = former[max(0, len(former)-broker.MaxFormerFiles):]
 
-	data, err := json.Marshal(append(former, checksum))
+	f.ruleSums = append(slices.Clone(former), checksum)
+	data, err := json.Marshal(f.ruleSums)
 	if err == nil {
-		err = files.Write(files.File{Path: path, Data: data, Mode: 0o600})
+		err = f.saves.Write(files.File{Path: path, Data: data, Mode: 0o600})
 	}
 	if err != nil {
 		f.log.Warn("checksums of permissions cannot be saved; a restart may leave denied wills", zap.Error(err))

@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/repeats"
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -26,6 +27,7 @@ type Config struct {
 	Repeats *repeats.Tracker  // is told of refused connections; may be nil
 	Silent  func() bool       // reports whether refused clients get no response
 	Recheck func()            // called when the results of Set.Revoked may have changed
+	Saves   *files.Retrier    // repeats the writing of generated certificates; may be nil
 	Log     *zap.Logger
 
 	Network platform.Network // opens the TCP listeners; nil: platform.System

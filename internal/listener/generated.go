@@ -43,7 +43,8 @@ type GeneratedConfig struct {
 	// of them.
 	Machine bool
 
-	Log *zap.Logger
+	Saves *files.Retrier // may be nil
+	Log   *zap.Logger
 }
 
 // Generated makes the certificates of a node that was given none. The node's own certificate
@@ -73,7 +74,7 @@ func NewGenerated(config GeneratedConfig) (*Generated, error) {
 		}
 	}
 	if o.authority == nil {
-		o.selfSigned, err = loadSelfSigned(path, config.Key, config.Names, config.Log)
+		o.selfSigned, err = loadSelfSigned(path, config)
 		return o, err
 	}
 	trusted := [][]byte{o.authority.Certificate.Raw}
@@ -82,8 +83,8 @@ func NewGenerated(config GeneratedConfig) (*Generated, error) {
 		o.selfSigned = &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: config.Key, Leaf: leaf}
 		trusted = [][]byte{der, o.authority.Certificate.Raw}
 	}
-	publish(path, trusted, config.Log)
-	publish(filepath.Join(config.Dir, authorityFile(config.Node)), trusted[len(trusted)-1:], config.Log)
+	publish(path, trusted, config)
+	publish(filepath.Join(config.Dir, authorityFile(config.Node)), trusted[len(trusted)-1:], config)
 	o.issued, err = o.authority.Issue(config.Key, o.names(), o.checked)
 	if err != nil {
 		return nil, err
@@ -137,7 +138,9 @@ func makeAuthority(path string, config GeneratedConfig) (*tlsutil.Authority, err
 
 // publish writes certificates to a file for clients to trust, unless the file already has them.
 // Failure is only logged.
-func publish(path string, certificates [][]byte, log *zap.Logger) {
+func publish(path string, certificates [][]byte, config GeneratedConfig) {
+	log := config.Log
+
 	var text []byte
 	for _, der := range certificates {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
@@ -145,7 +148,7 @@ func publish(path string, certificates [][]byte, log *zap.Logger) {
 	if present, err := files.SettingsLimit.ReadBytes(path); err == nil && bytes.Equal(present, text) {
 		return
 	}
-	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
+	if err := config.Saves.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
 		log.Warn("cannot write certificate for clients to trust", zap.Error(err))
 		return
 	}
@@ -240,7 +243,8 @@ func authorityFile(node int) string { return fmt.Sprintf("authority_%d.crt", nod
 // loadSelfSigned returns a certificate of the node's key for the names, and writes it to the file
 // for clients to trust. An existing file is kept if its key and names match. Failure to write it is
 // only logged.
-func loadSelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap.Logger) (*tls.Certificate, error) {
+func loadSelfSigned(path string, config GeneratedConfig) (*tls.Certificate, error) {
+	key, names, log := config.Key, config.Names, config.Log
 	der := readCertificate(path)
 	if leaf, err := x509.ParseCertificate(der); err == nil && tlsutil.Serves(leaf, key, names) {
 		return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
@@ -250,7 +254,7 @@ func loadSelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap
 		return nil, err
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
+	if err := config.Saves.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
 		log.Warn("cannot write self-signed certificate; using it from memory", zap.Error(err))
 	} else {
 		log.Info("self-signed certificate written", zap.String("file", path), zap.Strings("names", names))

@@ -82,7 +82,7 @@ func TestOwnAuthorityStays(t *testing.T) {
 func TestSelfSignedCertificateOfEarlierReleaseStays(t *testing.T) {
 	dir, key := t.TempDir(), newKey(t)
 	path := filepath.Join(dir, selfSignedFile(3))
-	before, err := loadSelfSigned(path, key, []string{"old"}, zap.NewNop())
+	before, err := loadSelfSigned(path, GeneratedConfig{Key: key, Names: []string{"old"}, Log: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}

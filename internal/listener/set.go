@@ -151,6 +151,7 @@ func (s *Set) loadCertificates() (err error) {
 			NoFile:  cfg.SecretKey != "",
 			Names:   certificateNames(cfg.ServerName, addresses...),
 			Machine: slices.ContainsFunc(addresses, bindsAll),
+			Saves:   cfg.Saves,
 			Log:     files.Log,
 		})
 		if err != nil {

@@ -203,7 +203,7 @@ func TestSelfSigned(t *testing.T) {
 	dir, key := t.TempDir(), newKey(t)
 	path := filepath.Join(dir, selfSignedFile(3))
 	der := func(path string, key *ecdsa.PrivateKey, names ...string) string {
-		cert, err := loadSelfSigned(path, key, names, zap.NewNop())
+		cert, err := loadSelfSigned(path, GeneratedConfig{Key: key, Names: names, Log: zap.NewNop()})
 		if err != nil {
 			t.Fatal(err)
 		}

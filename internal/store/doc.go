@@ -17,6 +17,7 @@
 //	PLACE         this file's own inode number, which no longer matches if the directory is copied
 //	UNUSED        exists until the node appends its first urgent record
 //	BOUNDED       exists once the state has fitted its part of the disk (Budget)
+//	LOSSES        the node's counts of dropped messages (SetLosses)
 //	fetch/        a checkpoint that is being fetched from a peer (Import), or copied (Compact)
 //	INSTALL       marks that fetch/ is complete; the next Open replaces state.db and log/ with it
 //
@@ -32,6 +33,6 @@
 //
 // One goroutine calls Append and Rotate, another one Commit; they may run at the same time. View
 // and Stats may be called from any goroutine, but each View or Import must be used by one goroutine
-// at a time. State, Replay and Old are called only at startup. Run starts two goroutines, one that
-// syncs the log and one that verifies checksums (a scrub), and returns when both have ended.
+// at a time. State, Replay and Old are called only at startup. Run starts goroutines that sync
+// the log, verify checksums (a scrub) and measure what was set aside. It returns when all have ended.
 package store

@@ -7,13 +7,15 @@ import (
 	"syscall"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // fullBelow is the free space below which a disk counts as full, even if no write has failed yet.
 const fullBelow = 1 << 20
 
 // IsFull reports whether an error says that there is no space on the disk.
-func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+func IsFull(err error) bool { return files.IsFull(err) }
 
 // Full reports whether the disk has been full since the last MakeRoom. It does not block.
 func (s *Store) Full() bool { return s.usage.full.Load() }

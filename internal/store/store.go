@@ -379,6 +379,7 @@ func (s *Store) Sync() error {
 func (s *Store) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.log.run(ctx) })
+	g.Go(func() error { s.followAside(ctx); return nil })
 	g.Go(func() error { return s.scrubPeriodically(ctx) })
 	return g.Wait()
 }
@@ -412,6 +413,9 @@ type Stats struct {
 	Records    uint64 // number of records
 	DiskFree   int64  // free disk space in bytes; -1: unknown
 	DiskSize   int64  // size of the disk in bytes; -1: unknown
+
+	Aside      []AsideDir `json:",omitempty"` // as Run has last measured them; the elements never change
+	AsideBytes int64      // of all of them
 
 	Checkpoints        uint64
 	CheckpointTime     time.Time     // start of the last Commit; zero: none yet

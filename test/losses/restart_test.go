@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
@@ -150,4 +151,29 @@ func TestSessionListShowsOnlyTheLossesOfThePresentSession(t *testing.T) {
 	c.takes()
 	n.Restart(0)
 	n.expectLost(3, "1")
+}
+
+func TestWhatARestoreSetsAsideIsNamedUntilItIsRemoved(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	backup := filepath.Join(t.TempDir(), "backup")
+	n.says("", false, "backup", backup)
+	n.publish(3, &mqtt.Publish{Topic: "t", Payload: make([]byte, 1<<20), QoS: 1, PacketID: 1})
+
+	n.Stop(0)
+	n.restore(backup)
+	n.Restart(0)
+	aside, _ := filepath.Glob(filepath.Join(n.dataDir, "aside-*"))
+	kit.Await(t, "the size of the old data", func() bool { return n.status().Store.AsideBytes >= 3<<20 })
+
+	for _, command := range []string{"status", "limits"} {
+		n.says("iB of its disk; remove it when nobody needs it: "+aside[0], false, command)
+	}
+	n.overview()
+	if page := n.body(n.browser.Get(n.adminURL() + "/limits")); !strings.Contains(page, aside[0]) {
+		t.Errorf("the page does not name %s:\n%s", aside[0], page)
+	}
+
+	n.must(os.RemoveAll(aside[0]))
+	kit.Await(t, "the end of the report", func() bool { return len(n.status().Store.Aside) == 0 })
 }

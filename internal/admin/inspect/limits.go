@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/limit"
+	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
@@ -79,6 +80,8 @@ type MemberMemory struct {
 	Offered int64   `json:"offered" jsonschema:"the counted bytes that the member has announced it can hold; 0: no limit"`
 	Memory  *Memory `json:"memory,omitzero" jsonschema:"absent if the node did not answer, or knows of no limit"`
 	Disk    *Disk   `json:"disk,omitzero" jsonschema:"absent if the node did not answer, or does not know its disk space"`
+
+	Aside []store.AsideDir `json:"aside,omitzero" jsonschema:"directories with old data that a restore or a repair has set aside"`
 }
 
 // Disk is a node's disk space, and how much of it the state takes.
@@ -132,12 +135,14 @@ func (c *Cluster) Limits(ctx context.Context, q *struct{}) (LimitList, error) {
 	for _, a := range view.Announcements {
 		report := container.Find(nodes.Data, func(n Node) bool { return n.Node == a.Member })
 		list.Members = append(list.Members, MemberMemory{
-			Node: a.Member, Offered: a.Memory, Memory: report.Capacity, Disk: report.Disk,
+			Node: a.Member, Offered: a.Memory, Memory: report.Capacity, Disk: report.Disk, Aside: report.Aside,
 		})
 	}
 	if c.onFollower() {
 		for _, own := range nodes.Data {
-			list.Members = append(list.Members, MemberMemory{Node: own.Node, Memory: own.Capacity, Disk: own.Disk})
+			list.Members = append(list.Members, MemberMemory{
+				Node: own.Node, Memory: own.Capacity, Disk: own.Disk, Aside: own.Aside,
+			})
 		}
 	}
 	return list, err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/node/relay"
+	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
@@ -33,6 +34,8 @@ type Node struct {
 	Load     *Load     `json:"load,omitzero" jsonschema:"processor use and traffic in the last 5 seconds, and the progress of catching up"`
 	Capacity *Memory   `json:"memory,omitzero" jsonschema:"the memory that the node may use; absent if it knows of no limit"`
 	Disk     *Disk     `json:"disk,omitzero" jsonschema:"the disk space that the node may use; absent if it is unknown"`
+
+	Aside []store.AsideDir `json:"aside,omitzero" jsonschema:"directories with old data that a restore or a repair has set aside"`
 }
 
 // Stream sums up the part of the ordered stream that a node keeps.

@@ -23,6 +23,14 @@ func (s *Store) nearlyFull() bool {
 	return s.DiskFree >= 0 && s.DiskFree < lowDisk && !hasQuarter
 }
 
+// noteAside returns a clause about the data that was set aside, or "". The Store may be nil.
+func (s *Store) noteAside() string {
+	if s == nil || s.AsideBytes < 1<<20 {
+		return ""
+	}
+	return fmt.Sprintf("; old data that was set aside takes %d MiB, see foxmq limits", s.AsideBytes>>20)
+}
+
 var diskKinds = []kind{{
 	name: "disk_fails", alert: "FoxMQDiskFails", severity: inspect.Critical,
 	title: "the disk fails", remedy: "free or replace the disk",
@@ -46,7 +54,8 @@ var diskKinds = []kind{{
 	title: "the disk is nearly full", remedy: "free some space: a node that cannot write takes no part in the cluster",
 	find: func(l *check) {
 		if l.Store != nil {
-			l.report(l.Store.nearlyFull(), "", "only %d MiB are free on the disk", l.Store.DiskFree>>20)
+			l.report(l.Store.nearlyFull(), "", "only %d MiB are free on the disk%s",
+				l.Store.DiskFree>>20, l.Store.noteAside())
 		}
 	},
 }, {
@@ -68,7 +77,7 @@ var diskKinds = []kind{{
 		}
 		used := percent(d.Used, d.Limit)
 		l.report(l.diskIsNear() || !d.Enforced, "",
-			"the stored data takes %d %% of its %d MiB on the disk; %s", used, d.Limit>>20, effect)
+			"the stored data takes %d %% of its %d MiB on the disk; %s%s", used, d.Limit>>20, effect, l.Store.noteAside())
 	},
 }, {
 	name: "no_checkpoint", alert: "FoxMQNoCheckpoint", severity: inspect.Warning, after: 5 * time.Minute,

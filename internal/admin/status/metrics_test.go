@@ -21,6 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/trustvote"
 	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/histogram"
@@ -78,6 +79,7 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 			case []node.FollowerStatus: // there are hundreds, so followerMetrics has only a few numbers
 			case []tlsutil.ListWarning: // each is counted as a problem
 			case []repeats.Total, []*repeats.Loop: // see closeMetrics; loops are counted as problems
+			case []store.AsideDir: // AsideBytes has their sum
 			case []inspect.Limit: // see limitMetrics
 			case []inspect.Problem, []loss.Tally: // they are only counted, since clients choose their names
 			default:

@@ -35,6 +35,7 @@ var storageMetrics = []metric{
 	},
 	{"Store.StateBytes", "store_state_bytes", "Size of the state on the disk."},
 	{"Store.Records", "store_state_records", "Records of the state on the disk."},
+	{"Store.AsideBytes", "store_aside_bytes", "Size of the old data that a restore or a repair has set aside."},
 	{"Store.DiskFree", "store_disk_free_bytes", "Free space on the disk; -1 if it is not known."},
 	{"Store.DiskSize", "store_disk_size_bytes", "Size of the disk; -1 if it is not known."},
 	{"Store.Checkpoints", "store_checkpoints_total", "Checkpoints that were made."},

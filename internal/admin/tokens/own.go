@@ -16,7 +16,7 @@ import (
 // to it the address of its admin listener.
 const (
 	OwnFile  = "admin-token"
-	addrFile = "admin-addr"
+	AddrFile = "admin-addr"
 )
 
 var validOwn = regexp.MustCompile(`^` + prefix + `[A-Z2-7]{26,}$`)
@@ -32,7 +32,7 @@ func Own(dir string) string {
 // Save writes a node's token and the address of its admin listener into its data directory.
 func Save(dir, token, addr string) error {
 	var errs []error
-	for name, line := range map[string]string{OwnFile: token, addrFile: addr} {
+	for name, line := range map[string]string{OwnFile: token, AddrFile: addr} {
 		path := filepath.Join(dir, name)
 		if old, _ := readLine(path); old == line {
 			errs = append(errs, os.Chmod(path, 0o600)) // a copy of the directory may have lost the mode
@@ -45,18 +45,18 @@ func Save(dir, token, addr string) error {
 
 // SaveAddr writes only the address, for a node whose token the operator has set.
 func SaveAddr(dir, addr string) error {
-	return files.Write(files.File{Path: filepath.Join(dir, addrFile), Data: []byte(addr + "\n"), Mode: 0o600})
+	return files.Write(files.File{Path: filepath.Join(dir, AddrFile), Data: []byte(addr + "\n"), Mode: 0o600})
 }
 
 // Addr returns the address that a running node has saved in its data directory, or "".
 func Addr(dir string) string {
-	addr, _ := readLine(filepath.Join(dir, addrFile))
+	addr, _ := readLine(filepath.Join(dir, AddrFile))
 	return addr
 }
 
 // RemoveAddr removes the address file when the node stops, so that foxmq commands do not send the
 // token to the next program on that port.
-func RemoveAddr(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // the file may not exist
+func RemoveAddr(dir string) { _ = os.Remove(filepath.Join(dir, AddrFile)) } // the file may not exist
 
 // Find reads the token file whose path the admin listener at addr has reported. Any user of the
 // machine could run a listener that names any file, so Find checks that the file holds a token, and
@@ -72,7 +72,7 @@ func Find(path, addr string) (string, error) {
 	}
 	defer dir.Close() //nolint:errcheck // only read
 	token, tokenErr := lineOf(dir.Open(OwnFile))
-	owner, addrErr := lineOf(dir.Open(addrFile))
+	owner, addrErr := lineOf(dir.Open(AddrFile))
 	switch {
 	case tokenErr != nil:
 		return "", tokenErr

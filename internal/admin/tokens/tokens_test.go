@@ -21,8 +21,8 @@ func TestOnlyTheNodesOwnTokenIsFound(t *testing.T) {
 		t.Errorf("found %q: %v", got, err)
 	}
 	os.Symlink(path, filepath.Join(other, OwnFile))
-	os.WriteFile(filepath.Join(other, addrFile), []byte("127.0.0.1:2"), 0o600)
-	for _, named := range []string{path, filepath.Join(other, OwnFile), filepath.Join(other, addrFile), OwnFile} {
+	os.WriteFile(filepath.Join(other, AddrFile), []byte("127.0.0.1:2"), 0o600)
+	for _, named := range []string{path, filepath.Join(other, OwnFile), filepath.Join(other, AddrFile), OwnFile} {
 		if got, err := Find(named, "127.0.0.1:2"); err == nil {
 			t.Errorf("another listener names %s and is sent %q", named, got)
 		}

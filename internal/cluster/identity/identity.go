@@ -45,6 +45,8 @@ type Identity struct {
 	DataDir  string // data directory, which need not exist
 	KeyDir   string // directory of the key file, or else the configuration directory; it also holds HistoryFile
 
+	Saves *files.Retrier // repeats the writing of the address book; may be nil
+
 	mu    sync.Mutex
 	chain chain // guarded by mu
 

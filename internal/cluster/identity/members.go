@@ -117,7 +117,7 @@ func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 	if l.Number == 1 || slot < 0 && !id.Follower {
 		return nil
 	}
-	if err := id.writeBook(l); err != nil {
+	if err := id.Saves.Save(id.file.Path(), func() error { return id.writeBook(l) }); err != nil {
 		log.Warn("the address book has an earlier list of members and cannot be rewritten",
 			zap.Uint64("list", l.Number),
 			zap.String("hint", "foxmq members book prints the present one"), zap.Error(err))

@@ -6,6 +6,7 @@
 //   - [ReadBlocks] and [ParseBlocks] are the only readers of PEM blocks. [Blocks] warns of those
 //     that a caller does not take.
 //   - [Write] replaces a file atomically; [Overwrite] changes it in place.
+//   - A [Retrier] repeats saves that have failed on a full disk.
 //   - [Lock] keeps other processes out of a directory.
 //   - A [Watcher] polls for changes, and a [ConfigFile] reloads a file that has changed.
 //   - A [Reading] says which content of a file was read last.

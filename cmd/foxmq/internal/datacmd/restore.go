@@ -167,6 +167,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	noteUnlessLoaded(cmd.ErrOrStderr(), loaded)
 	if aside != "" {
 		fmt.Fprintln(out, "what was there before is in", aside)
+		fmt.Fprintln(cmd.ErrOrStderr(), "remove that directory when nobody needs it: the node lacks its disk space")
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "left out: whatever was acknowledged after the backup")
 	describeRestored(cmd.ErrOrStderr(), b.History)

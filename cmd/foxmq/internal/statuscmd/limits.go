@@ -32,6 +32,9 @@ func NewLimits() *cobra.Command {
 			if err := writeDisks(out, list.Members); err != nil {
 				return err
 			}
+			for _, member := range list.Members {
+				writeAside(out, member.Node, member.Aside)
+			}
 
 			for _, silent := range list.Meta.Silent {
 				cmd.PrintErrf("Node %d did not answer: %s\n", silent.Node, output.EscapeControls(silent.Reason))

@@ -60,6 +60,9 @@ func writeTable(w io.Writer, answers []answer, problems []inspect.Problem, hosts
 		writeLoad(named, s)
 		writeUnorderedStatus(w, s)
 		writeFetching(named, s)
+		if s.Store != nil {
+			writeAside(w, s.Member, s.Store.Aside)
+		}
 		if s.IsFollower() {
 			fmt.Fprintf(named, "node %d is a follower; its feeder: %s\n",
 				s.Member, describe.Feeder(s.Node.Following.Feeder))
