@@ -91,7 +91,8 @@ func TestSpareAnswersForSmallClustersAndFollowers(t *testing.T) {
 
 	for node, want := range map[int]string{0: "not the number of a member", 2: "NOT_A_MEMBER"} {
 		n := c.Nodes[node]
-		if _, answer := n.Request(n.Token(), "GET", "/v1/spare?without=7", nil); !strings.Contains(string(answer), want) {
+		_, answer := n.Request(n.Token(), "GET", "/v1/spare?without=7", nil)
+		if !strings.Contains(string(answer), want) {
 			t.Errorf("node %d answers %s, want %q", node, answer, want)
 		}
 	}

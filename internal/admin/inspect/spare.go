@@ -153,7 +153,7 @@ func JudgeSpare(all []Standing, without []int) Spare {
 	case len(others) == 0:
 		answer.object(ObstacleAlone, "no other member has the data")
 	case ready < copies:
-		answer.object(ObstacleCatchingUp, "the state needs %d other members that have caught up, and has %d", copies, ready)
+		answer.object(ObstacleCatchingUp, "%d other members have caught up, and the state needs %d", ready, copies)
 	default:
 		for _, s := range leaving {
 			answer.compareHistory(s, others, copies)

@@ -16,8 +16,8 @@ var nodeMetrics = []metric{
 	{"Memory.Refusing", "memory_refusing", "Whether the node refuses clients for lack of memory (1) or not (0)."},
 	{"Memory.Needed", "memory_needed_bytes", "Memory that the node needs to match the others; 0 if it has enough."},
 
-	{"History.Fetching", "history_fetching_indexes", "Stream indexes that this node's history lacks and may still get."},
-	{"History.Awaited", "history_awaited_indexes", "How many of those lie in the backlogs of sessions or bridges."},
+	{"History.Fetching", "history_fetching_indexes", "Indexes that this node's history lacks and may still get."},
+	{"History.Awaited", "history_awaited_indexes", "Indexes being fetched that sessions or bridges wait for."},
 
 	{"Node.Members", "node_members", "Nodes in the address book."},
 	{"Node.Connected", "node_peers_connected", "Other members to which this node is connected."},

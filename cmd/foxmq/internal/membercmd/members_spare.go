@@ -54,9 +54,10 @@ func warnOfNeededMembers(cmd *cobra.Command, nodes remote.Nodes, leaving []int) 
 	if len(leaving) == 0 {
 		return
 	}
-	answer := firstAnswer(cmd.Context(), nodes, func(node *apiclient.Client, ctx context.Context) (inspect.Spare, error) {
+	ask := func(node *apiclient.Client, ctx context.Context) (inspect.Spare, error) {
 		return node.Spare(ctx, leaving...)
-	})
+	}
+	answer := firstAnswer(cmd.Context(), nodes, ask)
 	if answer == nil {
 		return
 	}
