@@ -127,7 +127,8 @@ func (i *instance) saveForCommands(addr string, generatedToken bool) {
 	}
 
 	if err := i.saveFallbackAddr(addr); err != nil {
-		i.log.Named("admin").Warn("cannot note the admin address for commands; name it with --admin-addr", zap.Error(err))
+		i.log.Named("admin").Warn("cannot note the admin address for commands; name it with --admin-addr",
+			zap.Error(err))
 	}
 }
 

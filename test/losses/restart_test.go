@@ -82,7 +82,8 @@ func TestLossesOutliveARestartWithoutANewAlert(t *testing.T) {
 
 	n.publish(2, message("t"))
 	n.expectLost(5, "5")
-	if want := `foxmq_lost_messages_total{reason="session_full"} 2`; !strings.Contains(n.ask("GET", "/metrics", nil), want) {
+	want := `foxmq_lost_messages_total{reason="session_full"} 2`
+	if !strings.Contains(n.ask("GET", "/metrics", nil), want) {
 		t.Errorf("the metrics lack %s", want)
 	}
 

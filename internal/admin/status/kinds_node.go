@@ -77,7 +77,8 @@ var diskKinds = []kind{{
 		}
 		used := percent(d.Used, d.Limit)
 		l.report(l.diskIsNear() || !d.Enforced, "",
-			"the stored data takes %d %% of its %d MiB on the disk; %s%s", used, d.Limit>>20, effect, l.Store.noteAside())
+			"the stored data takes %d %% of its %d MiB on the disk; %s%s",
+			used, d.Limit>>20, effect, l.Store.noteAside())
 	},
 }, {
 	name: "no_checkpoint", alert: "FoxMQNoCheckpoint", severity: inspect.Warning, after: 5 * time.Minute,
