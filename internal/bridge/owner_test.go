@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -158,11 +157,5 @@ func TestALostSessionReachesTheLog(t *testing.T) {
 	}
 	if logs.FilterFieldKey("remedy").Len() != 1 {
 		t.Errorf("the warnings are %v", logs.All())
-	}
-
-	o.lease = time.Hour
-	var s Status
-	if o.describe(&s); !s.Failing || !strings.Contains(s.Problem, "lost the session") {
-		t.Errorf("the status has the problem %q", s.Problem)
 	}
 }

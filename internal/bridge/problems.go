@@ -147,9 +147,29 @@ var errWentBack = errors.New("the remote system went back in time, and may have 
 
 // ReportRollback implements spec.Owner.
 func (o *owner) ReportRollback(subject string) {
-	if o.showLoss(subject, errWentBack) {
-		o.log.Warn("remote system went back in time; messages may be lost", zap.String("part", printable(subject)))
+	if o.plan.MQTT != nil {
+		o.noteSessionLoss(errWentBack)
+	} else if !o.showLoss(subject, errWentBack) {
+		return
 	}
+	o.log.Warn("remote system went back in time; messages may be lost", zap.String("part", printable(subject)))
+}
+
+// sessionLoss says that another broker has lost the bridge's session, or returned with an older copy.
+// The bridge does not count as failing for that, since many brokers keep no session through a restart.
+type sessionLoss struct {
+	cause error
+	at    time.Time
+}
+
+func (r *runner) noteSessionLoss(cause error) { r.sessionLoss.Store(&sessionLoss{cause, time.Now()}) }
+
+// recentSessionLoss describes the latest sessionLoss, or returns "" if there was none for a while.
+func (r *runner) recentSessionLoss() string {
+	if l := r.sessionLoss.Load(); l != nil && time.Since(l.at) < lossShown {
+		return l.cause.Error()
+	}
+	return ""
 }
 
 // Warn implements spec.Owner.
@@ -161,7 +181,7 @@ var errLostSession = errors.New("the other broker has lost the session, and the 
 
 // ReportLostSession implements spec.Owner.
 func (o *owner) ReportLostSession() {
-	o.showLoss("session", errLostSession)
+	o.noteSessionLoss(errLostSession)
 	o.log.Warn("the other broker has no session of the bridge any more; messages that waited there are missing",
 		zap.String("cause", "the session expired or was deleted, that broker lost its data, or the client ID changed"),
 		zap.String("remedy", "if the client ID changed, set client-id to the old one; otherwise publish the "+

@@ -38,6 +38,8 @@ type runner struct {
 	secrets  secretsReport
 	crashes  crashes
 
+	sessionLoss atomic.Pointer[sessionLoss] // the latest, or nil
+
 	sent, received, retried, refused, expired atomic.Uint64
 }
 

@@ -35,6 +35,8 @@ type Status struct {
 	Unfit    bool   `json:"unfit"`
 	Problem  string `json:"problem,omitempty"` // why this node cannot run the bridge (Unfit), or why it is failing
 
+	SessionLoss string `json:"session_loss,omitempty"` // what another broker has lost in the last minutes
+
 	Sent     uint64 `json:"sent"`
 	Received uint64 `json:"received"`
 	Retried  uint64 `json:"retried"`
@@ -89,6 +91,7 @@ func (r *runner) status(from uint64) Status {
 		Expired:   r.expired.Load(),
 	}
 	s.Unfit = s.Problem != ""
+	s.SessionLoss = r.recentSessionLoss()
 	if r.plan != nil {
 		s.Limit = r.plan.Limit.Bytes()
 		s.Room = r.room()
@@ -173,6 +176,8 @@ type Bridge struct {
 	Lost        *Loss   `json:"lost,omitzero" jsonschema:"the latest range of indexes that the remote system has lost, and that could not be sent again"`
 	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot run the bridge"`
 
+	SessionLoss string `json:"session_loss,omitzero" jsonschema:"what the other broker has lost in the last 10 minutes"`
+
 	Warnings []string `json:"warnings,omitempty" jsonschema:"up to ten rules that have no effect, and why"`
 
 	ChangedBy *int `json:"changed_by,omitzero" jsonschema:"the member that last changed its configuration; absent if unknown"`
@@ -236,6 +241,7 @@ func (b *Bridges) combine(state *bridges.Bridge, answers []rpc.Answer[[]Status])
 		v.Sent += s.Sent
 		v.Received += s.Received
 		v.Refusing = v.Refusing || s.Refusing
+		v.SessionLoss = cmp.Or(v.SessionLoss, printable(s.SessionLoss))
 		if state.OwnedBy(a.Node) {
 			v.Problem = printable(s.Problem)
 			v.LagMessages = s.LagMessages

@@ -133,6 +133,7 @@ func hitsSession(r *rowRun) {
 	r.row.fault(r)()
 	r.probe("both")
 	r.finish()
+	r.run(r.row.cause, "list")
 }
 
 // hitsOne expects all other messages to pass while the fault lasts. The one is set aside, or

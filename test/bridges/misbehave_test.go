@@ -104,7 +104,13 @@ var misbehaviours = []misbehaviour{
 		fault: answersHTTP(anyMessage, "403 Forbidden"),
 		cause: "403",
 	},
-	{name: "all/loses the session", kinds: brokerKinds, hits: hitsSession, fault: losesSession},
+	{
+		name:  "all/loses the session",
+		kinds: brokerKinds,
+		hits:  hitsSession,
+		fault: losesSession,
+		cause: "lost the session",
+	},
 	{name: "all/loses the session", kinds: kafkaKinds, hits: hitsSession, fault: losesProducer},
 	{name: "all/loses the session", kinds: redisKinds, hits: hitsSession, fault: losesRedisState},
 

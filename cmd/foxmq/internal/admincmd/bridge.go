@@ -176,6 +176,9 @@ func writeBridges(cmd *cobra.Command, list *bridge.Overview, hosts membership.Ho
 		for _, l := range b.Skipped {
 			fmt.Fprintf(t, "%s: skipped the indexes %d to %d (%s)\n", b.Name, l.First, l.Last, l.Cause)
 		}
+		if b.SessionLoss != "" {
+			fmt.Fprintf(t, "%s: %s\n", b.Name, b.SessionLoss)
+		}
 		if l := b.Lost; l != nil {
 			fmt.Fprintf(t, "%s: the remote system lost the indexes %d to %d, and they could not be sent again\n",
 				b.Name, l.First, l.Last)
