@@ -166,7 +166,7 @@ func (i *instance) connectParts() error {
 	expected, proposed := id.Expected()
 	i.gossip = peers.New(id, i.log)
 	now := clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock"), ReadMachine: i.machine.Clock})
-	i.history = i.openHistory(now.Time)
+	i.history = i.openHistory(now.Reached)
 	i.space = &capacity.Disk{Store: i.store, History: i.history.Removable}
 
 	var err error

@@ -70,6 +70,7 @@ func addCommands(root *cobra.Command) {
 		membercmd.NewFollower(),
 		membercmd.NewTrust(),
 		admincmd.NewLevel(),
+		admincmd.NewSetTime(),
 		admincmd.NewDrain(),
 		admincmd.NewRebalance(),
 		admincmd.NewFound(),

@@ -168,6 +168,7 @@ var examples = map[string][]string{
 	"trust try":   {"foxmq trust try trust.toml"},
 
 	"level":      {"foxmq level", "foxmq level --without 3 --admin-addr a:9883"},
+	"set-time":   {"foxmq set-time"},
 	"drain":      {"foxmq drain --admin-addr a:9883", "foxmq drain --admin-addr a:9883 --undo"},
 	"rebalance":  {"foxmq rebalance --admin-addr a:9883 --dry-run"},
 	"found":      {"foxmq found --admin-addr a:9883"},

@@ -276,8 +276,8 @@ func (s *Server) mount() {
 		{"Bridges", s.bridgeRoutes()},
 		{
 			"Cluster",
-			slices.Concat(s.nodeRoutes(), s.spareRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(),
-				s.backupRoutes()),
+			slices.Concat(s.nodeRoutes(), s.spareRoutes(), s.memberRoutes(), s.levelRoutes(), s.timeRoutes(),
+				s.foundRoutes(), s.backupRoutes()),
 		},
 		{"Trust", slices.Concat(s.trustRoutes(), s.trustPlanRoutes())},
 		{"Followers", s.followerRoutes()},

@@ -136,6 +136,7 @@ func (d *dispatcher) Applied(results []effect.Result) {
 		d.beginResult(r)
 		d.clock.time = r.Time
 		d.clock.gaps = r.Gaps
+		d.clock.shift = r.Shift
 		if r.Own && d.broker.lastOwn.Load() != d.now {
 			d.broker.lastOwn.Store(d.now)
 		}

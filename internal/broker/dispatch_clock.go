@@ -11,7 +11,7 @@ import (
 // maxSightings bounds streamClock.sightings. Members report about once a second.
 const maxSightings = 64
 
-// streamClock relates Broker.elapsed to consensus time (docs/internals/architecture.md, "Ticks and clocks").
+// streamClock relates Broker.elapsed to steady time (docs/internals/architecture.md, "Ticks and clocks").
 type streamClock struct {
 	// The apply goroutine changes these under mu, and reads them without. The only lock that is
 	// taken under mu is that of doubts.
@@ -25,6 +25,7 @@ type streamClock struct {
 	// The apply goroutine owns these.
 	time      int64      // Result.Time of the current result
 	gaps      int64      // Result.Gaps of the current result
+	shift     int64      // its Result.Shift
 	checked   int64      // when the latest applied own command was submitted, as a value of Broker.elapsed
 	sightings []sighting // of indexes that this node has not reached, ascending
 }
@@ -56,7 +57,7 @@ func (s *streamClock) lastResult() position {
 	return s.newest
 }
 
-// streamTime converts a value of Broker.elapsed to consensus time, gaps included, which nodes can
+// streamTime converts a value of Broker.elapsed to steady time, gaps included, which nodes can
 // compare. It is known once a command of this node has been applied. Any goroutine may call it.
 func (b *Broker) streamTime(elapsed int64) (t int64, known bool) {
 	estimate := b.clock.read()
@@ -88,13 +89,13 @@ func (d *dispatcher) setClock(results []effect.Result) (used int) {
 		}
 	}
 
-	s.newest = position{index: last.Index, time: last.Time + last.Gaps}
+	s.newest = position{index: last.Index, time: last.SteadyTime()}
 	s.useSightings(results)
 	s.addSighting(reached, d.now)
 
 	if own != nil {
 		if submitted, ok := d.broker.stopwatch.At(own.Submitted); ok {
-			s.estimate.AppliedOwn(own.Time+own.Gaps, int64(submitted)+1, d.now)
+			s.estimate.AppliedOwn(own.SteadyTime(), int64(submitted)+1, d.now)
 			s.checked = max(s.checked, int64(submitted)+1)
 		}
 	}
@@ -104,7 +105,7 @@ func (d *dispatcher) setClock(results []effect.Result) (used int) {
 	switch {
 	case d.now-s.checked < streamclock.Tolerance:
 		s.doubts.confirm(s.newest)
-	case effective != nil && s.estimate.MayBeOld(effective.Time+effective.Gaps, d.now) && d.broker.caughtUp():
+	case effective != nil && s.estimate.MayBeOld(effective.SteadyTime(), d.now) && d.broker.caughtUp():
 		// Either the results are late or the clock is ahead. Results without effects do not count,
 		// or the nodes of a slow cluster would answer each other's ticks for ever. Nor do those of
 		// a starting node, which are old anyway.
@@ -116,7 +117,7 @@ func (d *dispatcher) setClock(results []effect.Result) (used int) {
 // beforeJump returns the results before a jump of consensus time, or all if none lies between them.
 func (s *streamClock) beforeJump(results []effect.Result, now int64) []effect.Result {
 	for end := len(results); end > 0; end-- {
-		if r := &results[end-1]; !s.estimate.Jumps(r.Time+r.Gaps, now) {
+		if r := &results[end-1]; !s.estimate.Jumps(r.SteadyTime(), now) {
 			return results[:end]
 		}
 	}
@@ -144,7 +145,7 @@ func (s *streamClock) useSightings(results []effect.Result) {
 
 		if first := results[0].Index; seen.index >= first {
 			r := &results[seen.index-first]
-			s.estimate.AppliedElsewhere(r.Time+r.Gaps, seen.at)
+			s.estimate.AppliedElsewhere(r.SteadyTime(), seen.at)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (b *Broker) arrival(elapsed int64) int64 {
 // Arrival returns command.Import.Arrived for a message that this node has had for the given time.
 func (b *Broker) Arrival(ago time.Duration) int64 { return b.arrival(b.elapsed() - int64(ago)) }
 
-// Age returns how long ago a consensus time was, at least. It waits for a check of the clock, so
+// Age returns how long ago a steady time was, at least. It waits for a check of the clock, so
 // the apply goroutine must not call it.
 func (b *Broker) Age(ordered time.Time) time.Duration {
 	doubts := b.clock.doubts
@@ -47,11 +47,12 @@ func (b *Broker) Age(ordered time.Time) time.Duration {
 }
 
 // pastLag returns command.Message.Lag for a message of the history, which does not store it.
-func (b *Broker) pastLag(e *leaf.Entry, item *leaf.Item) int64 {
+// The message was ordered at the given steady time.
+func (b *Broker) pastLag(ordered int64, item *leaf.Item) int64 {
 	if item.Expiry == 0 || !b.supports(level.ArrivalTimes) {
 		return 0
 	}
-	return b.clock.lagAt(e.Time)
+	return b.clock.lagAt(ordered)
 }
 
 // markArrival gives a publish an arrival time if it needs one and has none. A hook may have added or
@@ -103,7 +104,7 @@ func (d *dispatcher) setExpiry(e *session.Entry[outgoing], ordered, now int64) {
 		return
 	}
 
-	ordered += d.clock.gaps
+	ordered += d.clock.gaps - d.clock.shift
 	age := d.clock.estimate.Age(ordered, m.Lag(), now)
 	e.Expires = max(1, now+interval-age)
 

@@ -51,7 +51,7 @@ func (h *historyReader) dropPassedTimes() {
 func (h *historyReader) entries(messages []command.Past) []session.Entry[outgoing] {
 	entries := make([]session.Entry[outgoing], len(messages))
 	for i := range messages {
-		d, _ := h.reading.Match(h.client.id, &messages[i])
+		d, _ := h.reading.Match(h.client.id, &messages[i], h.store.Corrections())
 		entries[i] = entry(outgoing{message: d.Message, extras: extrasOf(&d, d.Sender)}, d.QoS)
 		entries[i].Retain, entries[i].Free = d.Retain, true
 	}

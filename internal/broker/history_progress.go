@@ -95,7 +95,7 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 	p[c] = at
 	message := &command.Message{
 		Topic: progressTopic, Payload: []byte(at.String()),
-		Properties: mqtt.UserProperties(nil).Add(timeProperty, orderTime(m.Time()).Format(timeFormat)),
+		Properties: mqtt.UserProperties(nil).Add(timeProperty, orderTime(m.ConsensusTime()).Format(timeFormat)),
 	}
 	if c.outbox.fits(
 		(&mqtt.Publish{Topic: message.Topic, Payload: message.Payload, Forward: message.Properties}).Size(c.version),

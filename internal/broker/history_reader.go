@@ -342,7 +342,8 @@ func (c *client) unreadableHistory(err error) error {
 func (h *historyReader) scan() {
 	var envelope command.Message
 	err := h.reader.Scan(func(index uint64, e *leaf.Entry) {
-		h.passed = e.Time
+		steps := h.store.Corrections()
+		h.passed = steps.Event(index, e.Time)
 		for i := range e.Items {
 			item := &e.Items[i]
 			if item.Kind != leaf.Message || h.failed != nil {
@@ -357,12 +358,12 @@ func (h *historyReader) scan() {
 				ClientID: item.ClientID,
 				Message:  &envelope,
 			}
-			d, matches := h.reading.Match(h.client.id, &p)
+			d, matches := h.reading.Match(h.client.id, &p, steps)
 			if !matches {
 				continue
 			}
 
-			switch lag := h.client.broker.pastLag(e, item); {
+			switch lag := h.client.broker.pastLag(steps.Steady(index, e.Time), item); {
 			case !h.client.mayReceive(item.Topic, item.Properties):
 				h.countSkipped(loss.ReadDenied, &d)
 			case item.HasExpiry && p.Time+lag+int64(item.Expiry)*second <= h.now:

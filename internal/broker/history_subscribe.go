@@ -111,6 +111,16 @@ func (r *request) wantHistory(p *mqtt.Subscribe) {
 	}
 }
 
+// toEventTime converts the consensus time of a start, which may have gone back since.
+func (b *Broker) toEventTime(from *command.Start) error {
+	if from.Time == 0 {
+		return nil
+	}
+	return b.config.State.Do(func(m *replica.Machine) {
+		from.Time = m.Corrections().List().Start(from.Time, m.ConsensusTime())
+	})
+}
+
 // findKnown marks the subscriptions that the session already has. They continue from their current
 // position, whatever foxmq-from says.
 func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure error) {
@@ -148,9 +158,13 @@ func (c *client) checkHistoryStart(from *command.Start, seen string) error {
 		c.recordMemoryRefusal()
 		return errNoMemory
 	}
-	if err := followRestore(store, from, seen); err != nil {
+	if err := c.resumeAfterRestore(from, seen); err != nil {
 		return err
 	}
+	if err := c.broker.toEventTime(from); err != nil {
+		return err
+	}
+
 	index := max(from.Index, store.Before(from.Time))
 	if from.Index == 0 || index > store.Last() {
 		return nil
@@ -160,28 +174,6 @@ func (c *client) checkHistoryStart(from *command.Start, seen string) error {
 	var gap *history.GapError
 	if errors.As(store.Read(index).Wait(ctx), &gap) && store.Before(from.Time) <= index {
 		return gap
-	}
-	return nil
-}
-
-// followRestore handles a cluster that was restored from a backup, and so reuses old indexes for
-// new messages. If the restore happened after the client learned its position, the client would
-// miss messages, so *from becomes a start time just after `seen`, the consensus time that the
-// client got with the position.
-func followRestore(store *history.Store, from *command.Start, seen string) error {
-	at, err := time.Parse(time.RFC3339Nano, seen)
-	if err != nil || from.Index < 2 {
-		return nil
-	}
-	last, read := store.Last(), from.Index-1 // read is the last index of which the client has seen anything
-	if from.Number > 0 {
-		read++
-	}
-	switch before, err := store.Entry(min(read, last)); {
-	case err == nil && orderTime(before.Time).After(at):
-		*from = startAt(at.Add(time.Nanosecond))
-	case read > last: // the position is ahead of this node, which cannot tell whether it lags or was restored
-		return errLagging
 	}
 	return nil
 }

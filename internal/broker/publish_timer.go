@@ -75,7 +75,7 @@ func (in *instructed) readTimerProperty(name, value string) error {
 		if err != nil {
 			return fmt.Errorf("%s %.60q: %w", name, value, errAt)
 		}
-		return in.setDelay(name, max(0, time.Until(at)))
+		return in.setTimeOfDay(name, at)
 	}
 
 	t := in.timer()
@@ -109,6 +109,18 @@ func (in *instructed) setDelay(by string, delay time.Duration) error {
 	return nil
 }
 
+// setTimeOfDay records the time that the named instruction asks for.
+func (in *instructed) setTimeOfDay(by string, at time.Time) error {
+	delay := max(0, time.Until(at))
+	if err := in.setDelay(by, delay); err != nil {
+		return err
+	}
+	if ns := at.UnixNano(); delay > 0 && ns > 0 && ns <= command.MaxTime {
+		in.Timer.At = ns
+	}
+	return nil
+}
+
 // completeTimer checks that the instructions for a timer fit together, and adds the client's
 // address and normal user name. The argument sent is the topic as the client sent it.
 func (in *instructed) completeTimer(c *client, sent string) error {
@@ -123,6 +135,9 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 	default:
 		t.Address = c.address
 		t.NormalUser = c.normalUser()
+		if !c.broker.supports(level.TimesOfDay) {
+			t.At = 0
+		}
 	}
 	return nil
 }

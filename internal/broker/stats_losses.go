@@ -22,7 +22,7 @@ func (b *Broker) RecordLosses(r *effect.Result) {
 	}
 
 	tx := loss.Transaction{
-		Position:   loss.Position{Index: r.Index, Time: r.Time + r.Gaps},
+		Position:   loss.Position{Index: r.Index, Time: r.SteadyTime()},
 		Drops:      r.Drops,
 		NewSession: newSession,
 		Replayed:   b.machine == nil,

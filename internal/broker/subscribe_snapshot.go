@@ -237,7 +237,7 @@ func (end *replayEnd) reached(d *dispatcher, c *client, m *replica.Machine) {
 		name, isClaim := strings.CutPrefix(s.filter, topic.ClaimPrefix)
 		_, local := c.routes.subscriptions[s.filter]
 		if local || m.Subscribed(c.id, s.filter) || isClaim && c.claims()[name] != nil {
-			d.tell(c, s.marker(position{index: m.Index(), time: m.Time()}))
+			d.tell(c, s.marker(position{index: m.Index(), time: m.ConsensusTime()}))
 		}
 	}
 }

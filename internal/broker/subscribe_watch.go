@@ -187,7 +187,7 @@ func (u update) entry(c *client) (e session.Entry[outgoing], ok bool) {
 func (d *dispatcher) replayWatch(c *client, filter string, index uint64) *replay {
 	s := c.routes.subscriptions[filter]
 	after := ""
-	began := d.clock.time
+	began := d.clock.time + d.clock.gaps
 	u := update{ids: idList(s.id), order: s.order, retain: true}
 
 	return &replay{feed: func(m *replica.Machine) (batch []session.Entry[outgoing], more bool) {
@@ -201,7 +201,7 @@ func (d *dispatcher) replayWatch(c *client, filter string, index uint64) *replay
 			if since > index {
 				return true
 			}
-			u.watched = &watched{topic: name, value: value, at: position{index: index, time: began + m.Gaps()}}
+			u.watched = &watched{topic: name, value: value, at: position{index: index, time: began}}
 			if e, ok := u.entry(c); ok {
 				batch = append(batch, e)
 				bytes += e.Size

@@ -39,6 +39,7 @@ func (s *Store) Resume(m *replica.Machine) {
 			s.dropDamaged(g, err)
 		}
 	}
+	s.noteCorrections(m)
 	s.dropIfOtherStream(m.Index()+1, m.Tree())
 	m.Entries(s.noteErasure)
 	s.mu.Lock()
@@ -75,6 +76,9 @@ func (s *Store) Append(m *replica.Machine, r *effect.Result) {
 		if e := &r.Effects[i]; e.Kind == effect.Changed {
 			s.noteErasure(e.KeyValue)
 		}
+	}
+	if r.Shift != s.shift {
+		s.noteCorrections(m)
 	}
 	held := s.cfg.Held(m)
 	if !s.recording && held == 0 {
@@ -114,7 +118,7 @@ func (s *Store) advance(m *replica.Machine, held uint64) {
 		s.seal()
 	} else if s.open == nil || s.open.size >= s.segmentSize() {
 		edge := m.Tree()
-		s.begin(newSegment(m.Index()+1, m.Time(), edge.Size > 0, &edge))
+		s.begin(newSegment(m.Index()+1, m.ConsensusTime(), edge.Size > 0, &edge))
 	}
 	s.notify()
 }

@@ -33,8 +33,8 @@ var errMalformed = errors.New("malformed segment")
 type segment struct {
 	first, last uint64
 
-	// Consensus times: all entries of earlier segments are at or before after, this one's at or
-	// before until.
+	// Consensus times: all entries of earlier segments are at or before after, and until is that of
+	// this one's last. Compare them only with the help of Store.Corrections.
 	after, until int64
 
 	data []byte // nil: the data is only in the file
@@ -71,7 +71,7 @@ func (g *segment) frame(encode func([]byte) []byte) {
 func (g *segment) add(e *leaf.Entry, edge func() merkle.Edge) {
 	g.frame(e.Append)
 	g.last++
-	g.until = max(g.until, e.Time)
+	g.until = e.Time
 
 	if (g.last+1-g.first)%stride == 0 {
 		g.frame(new(edge()).Append)

@@ -24,6 +24,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/corrections"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -59,7 +60,7 @@ type Config struct {
 	// MaxDisk is the operator's limit on the node's disk space, which Room heeds; 0 if there is none.
 	MaxDisk int64
 
-	Now  func() int64 // the cluster's time, ns since 1970
+	Now  func() int64 // a steady time that the cluster has reached, ns since 1970; see package corrections
 	Free func() int64 // free bytes on the disk; negative: unknown
 	Log  *zap.Logger
 }
@@ -93,6 +94,9 @@ type Store struct {
 	syncs chan chan struct{} // requests from Sync; Run closes each channel after writing
 	last  atomic.Uint64      // the last index that was applied
 	held  atomic.Uint64      // the result of Config.Held after the last applied transaction
+
+	corrections atomic.Pointer[corrections.List]
+	shift       int64 // of the latest of them; only Resume and Append use it
 
 	erasures  atomic.Bool                     // true if the map erased is not empty
 	sealedOne atomic.Bool                     // a segment was sealed since the last awaitDisk

@@ -66,7 +66,7 @@ func (s *Store) onTick() {
 	s.holds[0] = s.held.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if g := s.open; g != nil && !g.empty() && s.cfg.Age > 0 && s.cfg.Now()-g.after > int64(s.cfg.Age/segmentsPerLimit) {
+	if g := s.open; g != nil && !g.empty() && s.cfg.Age > 0 && s.age(g.first-1, g.after) > s.cfg.Age/segmentsPerLimit {
 		s.rotate()
 	}
 	s.sealIfPassing()
@@ -177,7 +177,7 @@ func (s *Store) nextToRemove(full bool, room int64) *segment {
 		return nil
 	}
 	g := s.segments[0]
-	old := s.cfg.Age > 0 && s.cfg.Now()-g.until > int64(s.cfg.Age)
+	old := s.cfg.Age > 0 && s.age(g.last, g.until) > s.cfg.Age
 
 	// Leave room for the two versions of a rewritten segment.
 	large := s.cfg.Size > 0 && s.size()+2*s.segmentSize() > s.cfg.Size

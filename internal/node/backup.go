@@ -34,6 +34,7 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 	}
 
 	begun := time.Now()
+	of.Wall = n.cfg.Clock.Wall()
 	c, err := open(ctx)
 	if err != nil {
 		return err

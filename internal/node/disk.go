@@ -19,6 +19,8 @@ type Disk interface {
 	// epoch.Notes. Both are durable when they return.
 	SetEpoch(later bool) error
 	SetNotes(notes []byte) error
+	// BackupIndex returns the index and round of the backup that the data was restored from, or zeros.
+	BackupIndex() (index, round uint64, err error)
 	// Append writes records to the log. After an error none of them is stored, and they may be
 	// appended again. Urgent records are this node's own events. Other records can be lost in a
 	// power failure until the next urgent ones are written.

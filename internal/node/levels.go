@@ -88,6 +88,7 @@ func (l *levels) run(ctx context.Context) error {
 			return err
 		}
 		l.skew.compare(l.clockOffsets(), l.node.quorum, l.node.cfg.Logger)
+		l.node.reportClock(l.clockOffsets())
 		l.releaseExpired()
 		l.logProgress()
 		if next, ok := l.due(); ok {

@@ -63,7 +63,7 @@ func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
 }
 
 // clusterTime returns what the consensus time would be if something were ordered now.
-func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.Ahead() }
+func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.SteadyAhead() }
 
 // whyOutside returns why this node cannot take part in consensus because of a change of members or
 // an unusable state, or "" if there is no such reason.

@@ -243,6 +243,7 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 	n.levels.setLevel(a.Machine().Level())
 	n.watchMembers(a.Machine())
 	n.unfinishedSince.Store(a.Machine().UnfinishedSince())
+	n.announceRestore(a.Machine())
 	n.role.begin()
 	n.role.watch(a.Machine())
 	n.pool.SetOverBudget(false) // the applier finds out with the first event

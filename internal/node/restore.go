@@ -82,7 +82,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 
 	l.orphans = n.member() && (a.Machine().Serves(n.number()) || n.list.Number > 1)
 	n.applied.Update(a.Machine())
-	n.cfg.Clock.Agreed(a.Machine().Time())
+	n.startClock(a.Machine())
 
 	own := uint64(0)
 	if last := n.lastOwn.Load(); last != nil {

@@ -131,6 +131,7 @@ func (n memberRole) tasks() []task {
 
 func (n memberRole) watch(m *replica.Machine) {
 	n.watchDeadline(m)
+	n.watchCorrections(m)
 	n.watchBudgets(m)
 	n.admissions.watch(m.Followers())
 

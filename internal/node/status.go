@@ -2,11 +2,7 @@ package node
 
 import (
 	"encoding/hex"
-	"slices"
-	"sync/atomic"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
@@ -76,6 +72,9 @@ type Status struct {
 
 	// How far the system clock is ahead of the members' median, in ns; nil: unknown.
 	ClockAhead *time.Duration `json:"clock_ahead,omitempty"`
+
+	// How far consensus time is ahead of that median, in ns; nil: unknown.
+	TimeAhead *time.Duration `json:"time_ahead,omitempty"`
 
 	Machine limit.Counts `json:"machine"`
 
@@ -147,6 +146,7 @@ func (n *Node) Status() Status {
 		Withdrawn:     n.verdict.Load().Withdrawn(),
 		Level:         n.levels.status(),
 		ClockAhead:    n.levels.skew.ahead.Load(),
+		TimeAhead:     n.timeAhead(),
 		Batches:       n.batchCounts(),
 		Machine:       *n.applied.Counts.Load(),
 	}
@@ -246,45 +246,5 @@ func (h *Host) BanEnd(at int64) time.Time {
 	return h.Node().systemTime(at + h.applied.BanGaps.Load())
 }
 
-// systemTime converts a consensus time to a time of the system clock.
+// systemTime converts a steady time to a time of the system clock.
 func (n *Node) systemTime(at int64) time.Time { return time.Unix(0, n.cfg.Clock.System(at)).UTC() }
-
-// ClockTolerance is how far the system's clock may differ from those of the other members before a
-// warning is logged.
-const ClockTolerance = 10 * time.Second
-
-// clockSkew compares the system's clock with those of the other members.
-type clockSkew struct {
-	// How far this clock is ahead of the members' median; nil: too few clocks are known.
-	ahead atomic.Pointer[time.Duration]
-
-	off bool // the last log line said that the clock is wrong; only compare uses it
-}
-
-// compare updates c.ahead. The slice members says how far each member's clock is ahead of this
-// node's, with nil for unknown. For an even count the later of the two middle values is used, as it
-// is for the consensus time.
-func (c *clockSkew) compare(members []*time.Duration, quorum int, log *zap.Logger) {
-	known := []time.Duration{0} // this node's own clock
-	for _, m := range members {
-		if m != nil {
-			known = append(known, *m)
-		}
-	}
-	if len(known) < quorum {
-		c.ahead.Store(nil)
-		return
-	}
-	slices.Sort(known)
-	ahead := -known[len(known)/2]
-	c.ahead.Store(&ahead)
-	switch {
-	case !c.off && ahead.Abs() > ClockTolerance:
-		c.off = true
-		log.Warn("system clock differs from the other members' clocks; correct it",
-			zap.Duration("ahead_by", ahead.Round(time.Second)))
-	case c.off && ahead.Abs() < ClockTolerance/2:
-		c.off = false
-		log.Info("system clock agrees with the other members' clocks again")
-	}
-}

@@ -23,7 +23,7 @@ const (
 	beatStagger  = int64(200 * time.Millisecond) // how long each node waits for the one before it
 )
 
-// deadline is the consensus time at which the state machine has something to do, and the node that
+// deadline is the steady time at which the state machine has something to do, and the node that
 // is responsible for it.
 type deadline struct {
 	at   int64
@@ -117,7 +117,7 @@ func (l *loop) nextTick() int64 {
 	if d.beat > 0 { // the interval grows with the beat, or a node whose clock is ahead would tick all the time
 		stagger, interval = beatStagger, min(max(d.beat/2, beatInterval), tickInterval)
 	}
-	at := max(d.at-l.node.cfg.Clock.Ahead()+int64(rank)*stagger, l.ticked+interval)
+	at := max(d.at-l.node.cfg.Clock.SteadyAhead()+int64(rank)*stagger, l.ticked+interval)
 	if suspected { // never later than without the suspicion, or a faulty member could slow the running clock
 		return min(at, l.ticked+tickInterval)
 	}

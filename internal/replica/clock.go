@@ -3,12 +3,18 @@ package replica
 import (
 	"github.com/foxmq/foxmq/internal/cluster/follower"
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/corrections"
+	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/limit"
 )
 
-// Consensus time jumps forward after the cluster was down for long, or when clocks that were behind
-// are corrected. Not everything should expire because of such a gap. So from level.Outages on, the
-// state machine measures durations by its own time, which is consensus time minus all gaps.
+// The state machine works in steady time, which is consensus time without its corrections (package
+// corrections). Other comments here need not tell the two apart.
+//
+// Steady time jumps forward after the cluster was down for long, or when machines boot with other
+// clocks. Not everything should expire because of such a gap. So from level.Outages on, the
+// state machine measures durations by its own time, which is steady time minus all gaps.
 // A gap is a pause between two transactions that is longer than shortestGap. Idle periods are not
 // gaps: while anything can expire, members submit transactions often enough that no gap is detected
 // (see Deadline).
@@ -21,8 +27,9 @@ const (
 	tickEvery   = shortestGap / 2      // leaves another member time to submit the Tick command if the first one fails
 )
 
-// advance sets the state machine's time from a transaction's consensus time.
-func (m *Machine) advance(now int64) {
+// advance sets the state machine's time from a transaction's event time.
+func (m *Machine) advance(eventTime int64) {
+	now := eventTime - m.step.Lead - m.step.Shift
 	passed := now - m.Time()
 	if passed > 0 && m.needsClock() {
 		m.run(passed)
@@ -34,6 +41,11 @@ func (m *Machine) advance(now int64) {
 	before := m.step.Time
 	m.step.Time = now - m.step.Gaps
 	m.noteOutage(m.step.Time - before)
+
+	if m.corrections.Pending() {
+		m.corrections.TakeStep()
+		m.timers.FollowStep()
+	}
 }
 
 func (m *Machine) noteGap(length int64) {
@@ -44,17 +56,35 @@ func (m *Machine) noteGap(length int64) {
 	m.step.Gaps += length
 }
 
-// Time returns the consensus time of the last transaction, ns since 1970.
-func (m *Machine) Time() int64 { return m.step.ConsensusTime() }
+// Time returns the steady time of the last transaction, ns since 1970.
+func (m *Machine) Time() int64 { return m.step.SteadyTime() }
 
-// Gaps returns the difference, in ns, between consensus time and the times in Result, Retained,
+// ConsensusTime returns the time of the last transaction that clients see, ns since 1970.
+func (m *Machine) ConsensusTime() int64 { return m.step.ConsensusTime() }
+
+// EventTime returns the time of the last transaction on the scale of ApplyFrom.
+func (m *Machine) EventTime() int64 { return m.step.EventTime() }
+
+// Corrections returns the corrections of consensus time. The caller must only read them.
+func (m *Machine) Corrections() *corrections.Table { return &m.corrections }
+
+// noteRestore executes a command.Restored.
+func (m *Machine) noteRestore(c *command.Restored) effect.Outcome {
+	outcome := m.corrections.NoteRestore(c)
+	if outcome == effect.Applied {
+		m.timers.KeepTimeLeft()
+	}
+	return outcome
+}
+
+// Gaps returns the difference, in ns, between steady time and the times in Result, Retained,
 // Delivery and the views.
 func (m *Machine) Gaps() int64 { return m.step.Gaps }
 
-// BanGaps returns the difference, in ns, between consensus time and the time in BanEntry.
+// BanGaps returns the difference, in ns, between steady time and the time in BanEntry.
 func (m *Machine) BanGaps() int64 { return m.step.Gaps + m.step.GapHours }
 
-// Deadline returns the consensus time, in ns, at which the next transaction is needed. Timers only
+// Deadline returns the steady time, in ns, at which the next transaction is needed. Timers only
 // run when a transaction is applied, and clients may be waiting for one: for a will, for a message
 // of a shared subscription to move to another session, or for a ban or queue to expire. The result
 // node is the member that had the connection or submitted the ban. A transaction may also be needed
@@ -99,6 +129,9 @@ func (m *Machine) awaited() (at int64, node int, ok bool) {
 	}
 	if len(m.work.idle) > 0 {
 		consider(m.work.idle[0].ends()+m.step.Outages, 0)
+	}
+	if m.corrections.Pending() {
+		consider(m.step.Time, 0)
 	}
 	return at, node, ok
 }

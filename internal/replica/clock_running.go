@@ -35,7 +35,7 @@ func (m *Machine) run(passed int64) {
 	m.step.Running += min(passed, beat+step.BeatSlack)
 	m.step.Changes.Touch(&m.running)
 	if passed > beat+step.BeatSlack {
-		m.timers.Hold()
+		m.timers.Hold(passed - beat - step.BeatSlack)
 	}
 }
 

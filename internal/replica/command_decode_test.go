@@ -129,6 +129,12 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []command.Command{
 	},
 	keepNewest("ann"),
 	&command.ReleaseClaim{Name: "x"},
+	&command.ReportClock{Time: 1e18},
+	&command.SetTime{},
+	&command.Restored{Index: 7, Time: 1e18},
+	&command.Publish{Connection: 1, Message: command.Message{Topic: "t"}, Instructions: &command.Instructions{
+		Timer: &command.Timer{Delay: time.Second, At: 1e18, NormalUser: "u"},
+	}},
 	&command.FreePacketID{ClientID: "c", KeptID: command.KeptID{Session: 5, PacketID: 300}, Checksum: 7},
 	&command.CancelTimer{ID: 1},
 	&command.CancelTimer{ID: 1, WillOf: "c"},

@@ -134,6 +134,14 @@ func (m *Machine) executeForNode(cmd command.Command, res *effect.Result) effect
 	case *command.CaughtUp:
 		return m.answerCheck(c, res)
 
+	// The time.
+	case *command.ReportClock:
+		return m.corrections.Report(res.Node, c)
+	case *command.SetTime:
+		return m.corrections.Ask()
+	case *command.Restored:
+		return m.noteRestore(c)
+
 	// Members, and their votes.
 	case *command.Suspect:
 		return m.suspect(c, res)

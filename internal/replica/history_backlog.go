@@ -165,7 +165,7 @@ func (all *sessions) loseSessionBacklog(s *session) {
 // a later time. These have never waited for it.
 func (all *sessions) waitingFrom(s *session, from command.Start) command.Start {
 	switch {
-	case from.Time > all.step.ConsensusTime():
+	case from.Time > all.step.EventTime():
 		return command.Start{Index: all.step.Index}
 	case from.Index < s.createdAt:
 		return command.Start{Index: s.createdAt}
@@ -281,8 +281,9 @@ func (m *Machine) sendHiddenDeletion(owner string, deletion *command.Message, at
 	p := &command.Past{Position: at, Time: m.step.Time, ClientID: owner, Message: deletion}
 	m.step.Meter.Count(len(reading)*p.Cost()/4, limit.BytePrice)
 
-	_, visible := reading.Match(owner, p)
-	if d, matches := reading.Match("", p); matches && !visible {
+	steps := m.corrections.List()
+	_, visible := reading.Match(owner, p, steps)
+	if d, matches := reading.Match("", p, steps); matches && !visible {
 		m.send(s, m.pendingOf(&d), res)
 	}
 }

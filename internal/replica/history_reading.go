@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/corrections"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 )
 
@@ -58,16 +59,18 @@ func (r Reading) Moved(to command.Start) Reading {
 // transaction or the current consensus time.
 func (r Reading) Begun(m *Machine) bool {
 	return !slices.ContainsFunc(r, func(b Behind) bool {
-		return b.From.After(command.Start{Index: m.step.Index + 1}) || b.From.Time > m.Time()
+		return b.From.After(command.Start{Index: m.step.Index + 1}) || b.From.Time > m.EventTime()
 	})
 }
 
 // Match returns the delivery of a message from the history, if a subscription matches it. The
-// client gets one delivery for all matching subscriptions [MQTT-3.3.4-2].
-func (r Reading) Match(client string, p *command.Past) (d effect.Delivery, ok bool) {
+// client gets one delivery for all matching subscriptions [MQTT-3.3.4-2]. The corrections must be
+// known up to the message.
+func (r Reading) Match(client string, p *command.Past, steps corrections.List) (d effect.Delivery, ok bool) {
+	ordered := steps.Event(p.Index, p.Time+p.Gaps)
 	for i := range r {
 		b := &r[i]
-		if b.From.After(p.Start()) || b.From.Time > p.Time+p.Gaps || b.NoLocal && p.ClientID == client ||
+		if b.From.After(p.Start()) || b.From.Time > ordered || b.NoLocal && p.ClientID == client ||
 			!topic.Match(b.Filter, p.Message.Topic) {
 			continue
 		}

@@ -219,7 +219,7 @@ func (m *Machine) sendPast(b *bookmark, messages []command.Past, by *recaller, r
 	s := b.session
 	for i := range messages {
 		m.step.Meter.Count(len(b.reading)*messages[i].Cost()/8, limit.BytePrice)
-		d, ok := b.reading.Match(s.client, &messages[i])
+		d, ok := b.reading.Match(s.client, &messages[i], m.corrections.List())
 		if !ok {
 			continue
 		}

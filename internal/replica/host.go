@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/foxmq/foxmq/internal/cluster/follower"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica/account"
 	"github.com/foxmq/foxmq/internal/replica/bridges"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -46,6 +47,10 @@ func (h host) IsConnected(conn command.Conn, client, user string) bool {
 	s := h.m.node(conn.Node).connections[conn.Number]
 	return s != nil && s.client == client && s.user == user
 }
+
+// For corrections.
+
+func (h host) Members() event.Members { return h.m.members.list.Size() }
 
 // For timers.
 

@@ -34,7 +34,7 @@ func (m *Machine) follow(from *publisher, s *session, p *command.Publish, res *e
 	var outcome effect.Outcome
 	switch {
 	case in.Timer != nil:
-		outcome, res.Timer = m.timers.Follow(from.asTimerClient(s != nil), in.Timer, msg)
+		outcome, res.Timer = m.timers.Follow(m.timerClient(from, s != nil), in.Timer, msg)
 	case len(in.More) > 0:
 		outcome = m.publishAll(from, in.Messages(msg), res)
 	default:

@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/bridges"
 	"github.com/foxmq/foxmq/internal/replica/claims"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/corrections"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/keyvalue"
 	"github.com/foxmq/foxmq/internal/replica/limit"
@@ -24,13 +25,14 @@ type Machine struct {
 	meta meta
 
 	// The parts that have packages of their own.
-	accounts  account.Table
-	bans      bans.Table
-	bridges   bridges.Table
-	claims    claims.Table
-	keyValues keyvalue.Table
-	once      once.Table
-	timers    timers.Table
+	accounts    account.Table
+	bans        bans.Table
+	bridges     bridges.Table
+	claims      claims.Table
+	corrections corrections.Table
+	keyValues   keyvalue.Table
+	once        once.Table
+	timers      timers.Table
 
 	// The rest of the state. The package comment lists its files.
 	members    memberSet
@@ -86,6 +88,7 @@ func New(members int, limits limit.Limits) *Machine {
 	m.bans = bans.New(s, host{m})
 	m.bridges = bridges.New(s, host{m})
 	m.claims = claims.New(s, &m.accounts, host{m})
+	m.corrections = corrections.New(s, host{m})
 	m.keyValues = keyvalue.New(s, host{m})
 	m.once = once.New(s, &m.accounts)
 	m.timers = timers.New(s, &m.accounts, host{m})
@@ -133,7 +136,7 @@ func (m *Machine) Apply(now int64, member int, tx []byte, res *effect.Result) {
 }
 
 // ApplyFrom applies the next transaction of the stream and stores the result in res. The argument
-// now is its consensus time in ns. ApplyFrom reuses the memory of res.Effects and does not keep tx.
+// now is its event time in ns. ApplyFrom reuses the memory of res.Effects and does not keep tx.
 // The caller must first ask Admits about a member's transaction, and Judge about a follower's.
 //
 // The order of its phases is part of the machine level: nodes that ran them in another order would
@@ -157,7 +160,8 @@ func (m *Machine) ApplyFrom(now int64, from Origin, tx []byte, res *effect.Resul
 	*res = effect.Result{}
 	res.Index = m.step.Index
 	res.Time = m.step.Time
-	res.Gaps = m.step.Gaps
+	res.Gaps = m.step.Gaps + m.step.Shift
+	res.Shift = m.step.Shift
 	res.Node = from.Node
 	res.Outcome = effect.Ignored
 	res.Effects = effects

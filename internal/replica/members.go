@@ -59,6 +59,7 @@ func (m *Machine) switchList(res *effect.Result) {
 	}
 	m.grow(m.members.list.Members[len(m.members.list.Members)-1].Number + 1)
 	m.meta.switches, m.meta.poll = m.members.list.Number-1, noPoll
+	m.corrections.Forget()
 	m.recountAnnouncements()
 	m.countTrustVotes(res)
 

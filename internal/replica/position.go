@@ -80,6 +80,7 @@ func (l *loader) gaps() int64 {
 	l.Uvarint() // the 0 that marks this field
 	gaps := l.Time()
 	l.Require(level.Outages)
-	l.Check(gaps > 0, "a retained message's time of gaps is not positive")
+	steppedBack := gaps < 0 && l.machine.step.Level >= level.TimeSteps
+	l.Check(gaps > 0 || steppedBack, "a retained message's time of gaps is not positive")
 	return gaps
 }

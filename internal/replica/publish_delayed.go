@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/limit"
@@ -10,8 +12,14 @@ import (
 
 // Package timers keeps the delayed messages. This file has what they have to do with clients.
 
-func (p *publisher) asTimerClient(connected bool) timers.Client {
-	return timers.Client{Space: p.namespace(), Account: p.account, Node: p.conn.Node, Connected: connected}
+func (m *Machine) timerClient(p *publisher, connected bool) timers.Client {
+	return timers.Client{
+		Space:     p.namespace(),
+		Account:   p.account,
+		Node:      p.conn.Node,
+		Connected: connected,
+		Lag:       func() int64 { return int64(m.lagFor(p)) * int64(time.Second) },
+	}
 }
 
 // publishFired publishes a timer's message, unless its publisher is banned.

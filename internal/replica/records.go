@@ -97,7 +97,7 @@ func (e *retainedEntry) AppendValue(dst []byte) []byte {
 
 	dst = account.AppendHolder(dst, e.account)
 	dst = appendNumber(dst, e.Number)
-	if e.Gaps > 0 { // a leading 0 marks this field, since Index is never 0
+	if e.Gaps != 0 { // a leading 0 marks this field, since Index is never 0
 		dst = codec.AppendNumbers(dst, 0, uint64(e.Gaps))
 	}
 	dst = codec.AppendNumbers(dst,

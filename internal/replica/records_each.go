@@ -19,6 +19,7 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w.emit(&m.trust)
 	emitAll(w, m.trust.stored)
 	m.claims.EachRecord(w.emit)
+	m.corrections.EachRecord(w.emit)
 	m.once.EachRecord(w.emit)
 	m.timers.EachRecord(w.emit)
 	emitAll(w, m.ownerships.byID)
@@ -112,12 +113,12 @@ func (w *walk) body(b *body) {
 }
 
 // InOutline reports whether a record is needed to export or restore the history that belongs to a
-// state. These few records are the stream index, the stream's Merkle tree, the bridges, trust, and the
+// state. These few records are the stream index and time, the Merkle tree, the bridges, trust, and the
 // key-value entries whose keys begin with entryPrefix. Load can make a small state machine from
 // these records alone, which may only be read.
 func InOutline(key []byte, entryPrefix string) bool {
 	switch key[0] {
-	case record.KindMeta, record.KindTree, record.KindBridge, record.KindRules, record.KindTrust:
+	case record.KindMeta, record.KindTree, record.KindBridge, record.KindRules, record.KindTrust, record.KindCorrections:
 		return true
 	}
 	return key[0] == record.KindEntry && bytes.HasPrefix(key[1:], []byte(entryPrefix))

@@ -167,16 +167,17 @@ var recordReaders = [256]func(*loader) record.Record{
 	record.KindTrust:        (*loader).trust,
 
 	// The parts read their own.
-	record.KindBan:      func(l *loader) record.Record { return l.machine.bans.Load(&l.Reader) },
-	record.KindBridge:   func(l *loader) record.Record { return l.machine.bridges.Load(&l.Reader) },
-	record.KindEntry:    func(l *loader) record.Record { return l.machine.keyValues.Load(&l.Reader) },
-	record.KindQuota:    func(l *loader) record.Record { return l.machine.accounts.LoadQuota(&l.Reader) },
-	record.KindOnce:     func(l *loader) record.Record { return l.machine.once.Load(&l.Reader) },
-	record.KindClaims:   func(l *loader) record.Record { return l.claims.LoadTable(&l.Reader) },
-	record.KindClaimant: func(l *loader) record.Record { return l.claims.LoadClaimant(&l.Reader) },
-	record.KindTicket:   func(l *loader) record.Record { return l.claims.LoadTicket(&l.Reader) },
-	record.KindTimers:   func(l *loader) record.Record { return l.machine.timers.LoadTable(&l.Reader) },
-	record.KindTimer:    func(l *loader) record.Record { return l.machine.timers.LoadTimer(&l.Reader) },
+	record.KindBan:         func(l *loader) record.Record { return l.machine.bans.Load(&l.Reader) },
+	record.KindBridge:      func(l *loader) record.Record { return l.machine.bridges.Load(&l.Reader) },
+	record.KindEntry:       func(l *loader) record.Record { return l.machine.keyValues.Load(&l.Reader) },
+	record.KindQuota:       func(l *loader) record.Record { return l.machine.accounts.LoadQuota(&l.Reader) },
+	record.KindOnce:        func(l *loader) record.Record { return l.machine.once.Load(&l.Reader) },
+	record.KindCorrections: func(l *loader) record.Record { return l.machine.corrections.Load(&l.Reader) },
+	record.KindClaims:      func(l *loader) record.Record { return l.claims.LoadTable(&l.Reader) },
+	record.KindClaimant:    func(l *loader) record.Record { return l.claims.LoadClaimant(&l.Reader) },
+	record.KindTicket:      func(l *loader) record.Record { return l.claims.LoadTicket(&l.Reader) },
+	record.KindTimers:      func(l *loader) record.Record { return l.machine.timers.LoadTable(&l.Reader) },
+	record.KindTimer:       func(l *loader) record.Record { return l.machine.timers.LoadTimer(&l.Reader) },
 }
 
 func (l *loader) meta() record.Record {

@@ -56,6 +56,7 @@ var recordNames = map[byte]struct {
 	record.KindAuthors:      {"authors", keyOpaque},
 	record.KindClock:        {"clock", keyOpaque},
 	record.KindOnce:         {"ID of message", keyNumber},
+	record.KindCorrections:  {"corrections of the time", keyOpaque},
 	record.KindClaims:       {"claims", keyOpaque},
 	record.KindClaimant:     {"claimant", keyNumber},
 	record.KindTicket:       {"ticket", keyNumber},

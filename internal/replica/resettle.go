@@ -17,6 +17,7 @@ func (m *Machine) Resettle(members int) {
 	m.beginWork()
 
 	m.forgetExpectations()
+	m.corrections.Forget()
 	m.resettleTrust()
 	m.dropFollowers(&res)
 	for i := range m.members.nodes {

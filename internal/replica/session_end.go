@@ -209,7 +209,7 @@ func (m *Machine) executeWill(w *willOwner, res *effect.Result) {
 		if m.observer.WillSent != nil && len(res.Effects) > before {
 			m.observer.WillSent(SentWill{w.client, will})
 		}
-	} else if outcome, _ := m.timers.Follow(w.asTimerClient(false), in.Timer, will); outcome != effect.Applied {
+	} else if outcome, _ := m.timers.Follow(m.timerClient(&w.publisher, false), in.Timer, will); outcome != effect.Applied {
 		m.step.Lose(loss.TimersFull, w.owner(), 1)
 	}
 }

@@ -49,7 +49,7 @@ func (x *timed) do(cmd command.Command) *effect.Result {
 func (x *timed) idle(d time.Duration) (ticks int) {
 	for end := x.now + int64(d); ; ticks++ {
 		beat, _, ok := x.Beat()
-		next := max(x.now, x.Time()+beat+int64(time.Millisecond))
+		next := max(x.now, x.EventTime()+beat+int64(time.Millisecond))
 		if !ok || next > end {
 			x.now = end
 			return ticks

@@ -240,6 +240,7 @@ func (x *traffic) timer() *command.Timer {
 		Cancel:     x.oneIn(6),
 		Delay:      orZero(x, time.Second, time.Minute),
 		Address:    orZero(x, netip.MustParseAddr("192.0.2.7")),
+		At:         orZero(x, 0, x.ConsensusTime()+second, x.ConsensusTime()+3600*second),
 		NormalUser: orZero(x, "ben"),
 	}
 }
@@ -330,7 +331,7 @@ func (x *traffic) recall(c replica.ClientFacts) command.Command {
 	end := command.Start{Index: x.Index() + 1}
 	r := &command.Recall{Connection: c.Conn.Number, Version: version, To: end, Near: true}
 	for _, past := range x.history {
-		if _, matches := reading.Match(c.ID, &past); !matches {
+		if _, matches := reading.Match(c.ID, &past, x.Corrections().List()); !matches {
 			continue
 		}
 		if x.oneIn(12) {

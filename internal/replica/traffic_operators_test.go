@@ -27,6 +27,7 @@ func (x *traffic) operate() {
 		x.setQueue, x.setQueue, x.emptyQueue, x.runBridge,
 		x.voteOnLimits, x.offerMemory, x.voteOnTrust, x.changeMembers,
 		x.addFollower, x.changeFollower, x.suspect, x.restartMember, x.overload, x.recoverCluster,
+		x.correctTime, x.noteRestore,
 	}
 	if i := x.IntN(len(operations)); x.uses(fmt.Sprint("operation ", i)) {
 		operations[i]()
@@ -49,6 +50,22 @@ func (x *traffic) vote(cmd command.Command) {
 			x.submit(member.Number, cmd)
 		}
 	}
+}
+
+func (x *traffic) correctTime() {
+	if x.oneIn(2) {
+		x.administer(&command.SetTime{})
+	}
+	x.vote(&command.ReportClock{Time: x.ConsensusTime() + anyOf[int64](x, -5000, -30, 0, 30, 5000)*second})
+
+	if x.oneIn(2) {
+		x.load()
+	}
+}
+
+func (x *traffic) noteRestore() {
+	x.now += anyOf[int64](x, 0, 700) * second
+	x.administer(&command.Restored{Index: x.pastIndex(), Time: x.now})
 }
 
 func (x *traffic) removeClient() {

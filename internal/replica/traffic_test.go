@@ -132,6 +132,7 @@ func (x *traffic) submit(node int, cmd command.Command) {
 	}
 
 	for _, part := range x.cut(cmd) {
+		x.now = max(x.now, x.EventTime()) // the nodes' clocks follow a step
 		x.now += anyOf(x, x.pauses...)
 		if x.oneIn(40) && x.uses("standstills") {
 			x.now += anyOf[int64](x, 40, 700, 4000) * second

@@ -108,6 +108,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a clock that is {{ $value | humanizeDuration }} off"
           description: Correct it by NTP.
+      - alert: FoxMQClusterTimeAhead
+        expr: foxmq_time_offset_seconds > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} dates messages {{ $value | humanizeDuration }} ahead"
+          description: If the system clocks are right, run foxmq set-time.
+      - alert: FoxMQClusterTimeBehind
+        expr: foxmq_time_offset_seconds < -10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} has not followed a correction of its clocks"
+          description: Finish the upgrade of all members.
   - name: foxmq-members
     rules:
       - alert: FoxMQMemberMisbehaves

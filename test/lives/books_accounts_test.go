@@ -93,12 +93,15 @@ func (c *consumer) as(user string) *consumer {
 	return c
 }
 
+// steadyName is the name of a session that may lose nothing.
+const steadyName = "steady"
+
 func (b *books) drawSessions() []*account {
 	session := func(name string, c *consumer) *account {
 		return &account{name: name, filter: topicsOf(name), ordered: true, backlog: 2 * room, consumers: []*consumer{c}}
 	}
 
-	steady := session("steady", lasting(second))
+	steady := session(steadyName, lasting(second))
 	steady.flow = 2
 
 	punctual := session("punctual", &consumer{expiry: shortExpiry, returns: punctually})

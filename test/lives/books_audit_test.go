@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -156,7 +157,49 @@ func (b *books) audit(when string, drained bool) {
 		}
 		return err
 	})
+	b.auditLedgers(when)
 	b.logf("the books balance after %s", when)
+}
+
+// auditLedgers checks what the members show of the drops, however often they have restarted. A member
+// that has lost data, or has skipped a part of the stream, may show fewer.
+func (b *books) auditLedgers(when string) {
+	highest := map[*account]int{}
+	allForgot := !slices.ContainsFunc(b.present(), func(h *host) bool { return !b.mayFork(h.number) })
+	for _, h := range b.present() {
+		ledger := b.ledgerOf(h)
+		for _, a := range b.accounts {
+			if before := b.ledgers[h][a]; ledger[a] < before && !b.mayFork(h.number) {
+				b.fatalf("after %s, %s shows %d drops of %s, and earlier %d", when, h, ledger[a], a.name, before)
+			}
+			highest[a] = max(highest[a], ledger[a])
+		}
+		b.ledgers[h] = ledger
+	}
+
+	b.recording.Lock()
+	defer b.recording.Unlock()
+	for _, a := range b.accounts {
+		if a.isTrue == nil || a.losesDuringFaults() || a.cause.Describe().AtMost {
+			continue
+		}
+		if highest[a] > a.dropped() || highest[a] < a.dropped() && !allForgot {
+			b.fatalf("after %s, the members show %d drops of %s, want %d", when, highest[a], a.name, a.dropped())
+		}
+	}
+}
+
+// ledgerOf returns the drops that a node's status shows.
+func (b *books) ledgerOf(h *host) map[*account]int {
+	ledger := map[*account]int{}
+	for _, total := range h.report().Losses {
+		for _, tally := range total.Owners {
+			if a := b.accountOf(tally.Name); a != nil && total.Reason == a.cause.String() {
+				ledger[a] += int(tally.Count)
+			}
+		}
+	}
+	return ledger
 }
 
 // balance returns an error unless the messages that were not delivered are those that wait and

@@ -21,8 +21,9 @@ import (
 // Its accounts are in books_accounts_test.go, their clients in books_clients_test.go, and the
 // checks in books_audit_test.go.
 //
-// A node counts drops only while it runs, and counts them again if it loses its data. So all drops
-// but those for a lost permission happen before the random faults begin.
+// A node's hook hears of drops only while it runs, and again if it loses its data. So all drops but
+// those for a lost permission happen before the random faults begin. The nodes' own ledgers must
+// agree with the hooks, also after restarts.
 
 const (
 	booksStorm = "books" // the value of -storm that chooses these lives
@@ -35,6 +36,8 @@ type books struct {
 	accounts  []*account
 	sender    *sender
 	consuming sync.WaitGroup
+
+	ledgers map[*host]map[*account]int // at the last audit
 
 	remoteDown atomic.Bool // the bridge's remote system answers with errors
 
@@ -69,7 +72,7 @@ func (b *books) record(f func()) {
 // keepBooks is life.live for a life that keeps books.
 func (l *life) keepBooks() {
 	l.rng = rand.New(rand.NewPCG(l.seed, 1)) // so that it differs from the seed's ordinary life
-	b := &books{storm: &storm{life: l}}
+	b := &books{storm: &storm{life: l}, ledgers: map[*host]map[*account]int{}}
 	l.books, l.storms = b, []string{booksStorm}
 	defer b.consuming.Wait()
 	defer l.cancel()
@@ -83,12 +86,16 @@ func (l *life) keepBooks() {
 	b.audit("the consumers have left", false)
 
 	b.upgradeQuietly()
+	b.stepClocks()
 	b.interrupt()
 	b.bringBack()
 	b.audit("the consumers are back", true)
 
 	b.shake()
 	b.audit("the faults are over", true)
+
+	b.moveData()
+	b.audit("the data has moved", true)
 
 	b.countEntries()
 	l.awaitOneStream()
@@ -198,6 +205,48 @@ func (b *books) upgradeQuietly() {
 	}
 	b.awaitLevel(level.Highest)
 	b.awaitReady()
+}
+
+// stepClocks sets all clocks forward in some lives, and perhaps back again. That must end nothing.
+func (b *books) stepClocks() {
+	if b.rng.IntN(2) == 0 {
+		return
+	}
+	b.storms = append(b.storms, "clocks")
+
+	b.setClocks(between(b.rng, time.Minute, 400*24*time.Hour), b.nodes()...)
+	b.awaitTrueTime()
+	if b.rng.IntN(2) == 0 {
+		b.setClocks(0, b.nodes()...)
+		b.setTime()
+	}
+}
+
+// moveData replaces all disks or restores a backup, while a session and the bridge have backlogs.
+func (b *books) moveData() {
+	steady, bridge := b.accountOf(steadyName), b.accountOf(bridgeName)
+	isAway := func(c *consumer) bool { return c.account == steady }
+	b.stopConsumers(isAway)
+	b.remoteDown.Store(true)
+	b.post(func(a *account) int {
+		if a == steady || a == bridge && a.isTrue == nil {
+			return a.backlog
+		}
+		return 0
+	})
+
+	switch {
+	case len(b.present()) >= 4 && b.rng.IntN(3) > 0:
+		b.storms = append(b.storms, "disks")
+		b.replaceDisks()
+		b.awaitReady()
+	case b.freeDisk >= largeCard: // what a restore sets aside takes room
+		b.storms = append(b.storms, "backup")
+		b.restoreAll(b.takeBackup(), func(*host) bool { return false })
+	}
+
+	b.remoteDown.Store(false)
+	b.startConsumers(isAway)
 }
 
 // interrupt stops the cluster for longer than any short expiry. The punctual consumers try to

@@ -96,7 +96,7 @@ func (l *life) newMachine(name string, supports uint64) *host {
 	h.dir = filepath.Join(l.dir, h.name)
 	h.disk.free = l.freeDisk
 	h.level.Store(supports)
-	l.setSkew(h, between(l.rng, -usualSkew, usualSkew))
+	l.setSkew(h, l.firstSkew+between(l.rng, -usualSkew, usualSkew))
 	l.hosts = append(l.hosts, h)
 	return h
 }

@@ -50,14 +50,15 @@ type life struct {
 	ctx    context.Context // ends at the first failure
 	cancel context.CancelFunc
 
-	options  foxmq.Options // what all nodes have in common
-	size     int           // the number of founding members; 0: it is drawn
-	freeDisk int64         // see disk.free
-	books    *books        // nil: it is an ordinary life
-	network  *network
-	outside  *sockets // of the clients, the operator and the webhook
-	operator *http.Client
-	resting  chan struct{} // a lock, held while atRest runs
+	options   foxmq.Options // what all nodes have in common
+	size      int           // the number of founding members; 0: it is drawn
+	firstSkew time.Duration // how far the clocks of new machines are ahead
+	freeDisk  int64         // see disk.free
+	books     *books        // nil: it is an ordinary life
+	network   *network
+	outside   *sockets // of the clients, the operator and the webhook
+	operator  *http.Client
+	resting   chan struct{} // a lock, held while atRest runs
 
 	upgraded atomic.Bool // the new program has been installed on some host
 	forgot   sync.Map    // has the numbers of the members that have lost events which they signed; see mayFork

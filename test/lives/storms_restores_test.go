@@ -150,17 +150,24 @@ func (s *storm) restoreBackup() {
 		if s.rng.IntN(2) == 0 {
 			h.wipe()
 		}
-		b, err := backup.Open(bytes.NewReader(file))
-		s.check(err)
-		id, err := identity.Load(&identity.Config{Dir: h.dir, DataDir: h.dataDir()})
-		s.check(err)
-		r, err := store.Replace(id.DataDir)
-		s.check(err)
-		_, err = b.Restore(r, id, false)
-		s.check(errors.Join(err, r.Close()))
+		h.restore(file)
 	}
 	s.restartAll(hosts, followers, pick(s.rng, 0, 0, 1, 2))
 	s.judgeRestored(known)
+}
+
+// restore restores a backup on a host whose node does not run.
+func (h *host) restore(file []byte) {
+	b, err := backup.Open(bytes.NewReader(file))
+	h.life.check(err)
+	b.Now = func() time.Time { return time.Now().Add(time.Duration(h.skew.Load())) }
+
+	id, err := identity.Load(&identity.Config{Dir: h.dir, DataDir: h.dataDir()})
+	h.life.check(err)
+	r, err := store.Replace(id.DataDir)
+	h.life.check(err)
+	_, err = b.Restore(r, id, false)
+	h.life.check(errors.Join(err, r.Close()))
 }
 
 var blackoutFault = faultKind{

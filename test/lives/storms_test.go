@@ -47,6 +47,8 @@ var stormKinds = []*stormKind{
 	{"copies", 10, 1, anyCluster, (*storm).restoreCopies},
 	{"backup", 5, 1, anyCluster, (*storm).restoreBackup},
 	{"blackout", 6, 1, anyCluster, (*storm).blackout},
+	{"clocks", 10, 1, anyCluster, (*storm).wrongClocks},
+	{"disks", 6, 4, anyCluster, (*storm).replaceDisks},
 	{"idle", 5, 1, anyCluster, (*storm).idle},
 	{"scarce", 8, 2, anyCluster, (*storm).scarce},
 	{"followers", 16, 1, someFollowers, func(s *storm) { s.addFollowerFaults(1+s.rng.IntN(4), s.present()) }},

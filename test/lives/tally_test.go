@@ -22,6 +22,8 @@ const (
 	checkedLogins    = "logins of cluster users"
 	changedRoutes    = "changes of a route"
 	agreedEditions   = "editions of trust.toml in force"
+	correctedClocks  = "corrections of all clocks"
+	replacedDisks    = "disks replaced when the cluster could spare them"
 	unorderedLists   = "lists of unordered topics"
 	remoteBypasses   = "unordered deliveries from another node"
 	sharedBypasses   = "unordered deliveries to a group"

@@ -75,6 +75,11 @@ func (c *Client) RaiseLevelWithout(ctx context.Context, members []int) (node.Lev
 	return call[node.LevelStatus](ctx, c, http.MethodPost, "/v1/level", admin.LevelRequest{Without: members})
 }
 
+// SetTime sets consensus time to the members' system clocks.
+func (c *Client) SetTime(ctx context.Context) (admin.TimeSet, error) {
+	return call[admin.TimeSet](ctx, c, http.MethodPost, "/v1/time", nil)
+}
+
 // Found starts a cluster without the members that it waits for.
 func (c *Client) Found(ctx context.Context) (admin.Founded, error) {
 	return call[admin.Founded](ctx, c, http.MethodPost, "/v1/found", nil)

@@ -32,7 +32,7 @@ type kind struct {
 // tests compare the alert rules and docs/reference/problems.md with it. Problems of equal severity
 // are shown in this order, which puts causes before their effects.
 var kinds = slices.Concat(diskKinds, memoryKinds, loadKinds, configKinds, trustKinds, weakTrustKinds, nodeKinds,
-	memberKinds, followerKinds, backupKinds, queueKinds, limitKinds, bridgeKinds, inputKinds,
+	timeKinds, memberKinds, followerKinds, backupKinds, queueKinds, limitKinds, bridgeKinds, inputKinds,
 	lossKinds(), unorderedKinds, stuckKinds, clientKinds, loopKinds)
 
 // kindIndex returns the index of a kind in kinds, or -1 if only a later release knows it.

@@ -152,4 +152,5 @@ var nodeMetrics = []metric{
 		"clock_offset_seconds",
 		"How far the system's clock is ahead of the median of all members' clocks.",
 	},
+	{"Node.TimeAhead", "time_offset_seconds", "How far consensus time is ahead of that median."},
 }

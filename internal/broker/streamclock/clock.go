@@ -10,8 +10,8 @@
 //
 // Both bounds widen as they get older, since clocks drift. No wall clock is compared.
 //
-// All times are in ns. Consensus times include gaps (effect.Result.Gaps). Local times are
-// positive readings of any steady clock. The package reads no clock itself.
+// All times are in ns. Consensus times are without corrections (effect.Result.SteadyTime). Local
+// times are positive readings of any steady clock. The package reads no clock itself.
 package streamclock
 
 import "time"

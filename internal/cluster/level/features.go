@@ -203,4 +203,7 @@ const (
 	ShortIsolation = Upgrades // a blamed job runs alone only for its last attempt, and only for a while
 	TrackedValues  = Upgrades // a bridge recognizes retained messages that it has delivered without the flag
 	Yields         = Upgrades // a disconnected session can leave its groups' messages to other members
+	TimeSteps      = Upgrades // consensus time follows a correction of the members' clocks
+	TimesOfDay     = Upgrades // a timer for a time of day counts outages
+	RestorePoints  = Upgrades // the state knows where the stream was last restored
 )

@@ -126,7 +126,7 @@ func (a *Applier) estimateUnsaved() {
 type Progress struct {
 	Chain  atomic.Pointer[checkpoint.Chain] // identifies the stream up to the last applied event
 	Index  atomic.Uint64                    // index of the last transaction that the Consumer has seen
-	Time   atomic.Int64                     // consensus time of that transaction
+	Time   atomic.Int64                     // steady time of that transaction
 	Gaps   atomic.Int64                     // Machine.Gaps at that time: the cluster's long pauses, in ns
 	Counts atomic.Pointer[limit.Counts]     // Machine.Counts at that time
 

@@ -109,5 +109,8 @@ func (f *File) Restore(r *store.Replacement, id *identity.Identity, newCluster b
 			return "", err
 		}
 	}
+	if err := f.keepTime(id.DataDir); err != nil {
+		return "", err
+	}
 	return r.Finish()
 }

@@ -59,6 +59,10 @@ type File struct {
 	// Accept, if the caller sets it, is called when Restore has read the whole file. If it returns an
 	// error, nothing is replaced.
 	Accept func() error
+	// Now tells the system's time. Open sets it to time.Now.
+	Now func() time.Time
+	// Ahead is by how many ns the restored cluster's time will be ahead of Now. Restore sets it.
+	Ahead int64
 
 	transitions []epoch.Link
 	position    *checkpoint.Position
@@ -67,6 +71,8 @@ type File struct {
 	in          *bufio.Reader
 	progress    *checkpoint.Progress
 	outline     history.Outline
+	lead        int64 // event time minus Time
+	wall        int64 // Source.Wall, or 0
 
 	// For Load.
 	room      int64
@@ -97,7 +103,11 @@ func Open(from io.Reader) (*File, error) {
 		return nil, fmt.Errorf("backup of %w %d: use a newer foxmq", store.ErrVersion, v)
 	}
 
-	f := &File{HasHistory: v == versionHistory, in: bufio.NewReaderSize(codec.NewChunkReader(from), 64<<10)}
+	f := &File{
+		HasHistory: v == versionHistory,
+		Now:        time.Now,
+		in:         bufio.NewReaderSize(codec.NewChunkReader(from), 64<<10),
+	}
 	if err := f.open(); err != nil {
 		return nil, err
 	}
@@ -229,7 +239,8 @@ func (f *File) InstallHistory(old, dir string) error {
 	f.Rules = m.Trust().Rules()
 	f.Bridges = m.Bridges()
 	if m.Level() >= level.ShortSteps { // a member can push the snapshot's time ahead, but not this one
-		f.Time = time.Unix(0, m.Time())
+		f.Time = time.Unix(0, m.ConsensusTime())
+		f.lead = m.EventTime() - m.ConsensusTime()
 	}
 
 	r := history.NewRestore(m, old, dir)
@@ -246,13 +257,19 @@ func (f *File) InstallHistory(old, dir string) error {
 	return err
 }
 
-// readEnd reads the roster if there is one, and checks that nothing else follows.
+// readEnd reads the roster and the time if there are any, and checks that nothing else follows.
 func (f *File) readEnd() error {
 	_, err := f.in.Peek(1)
 	f.HasRoster = err == nil && f.position.Level >= level.SavedRosters
 	if f.HasRoster {
 		f.Roster, err = codec.ReadBlock(f.in, maxRoster)
 		if err != nil {
+			return err
+		}
+		_, err = f.in.Peek(1)
+	}
+	if err == nil && f.position.Level >= level.TimeSteps {
+		if f.wall, err = readWall(f.in); err != nil {
 			return err
 		}
 		_, err = f.in.Peek(1)

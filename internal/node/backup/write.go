@@ -38,6 +38,9 @@ type Source struct {
 	// and raise no limit but the default for a user's connections.
 	Roster []byte
 
+	// Wall is what the writing node's system clock shows, in ns since 1970. It is not signed either.
+	Wall int64
+
 	// WithoutQuorum accepts the node's last checkpoint, however old, if the cluster makes no new one.
 	WithoutQuorum bool
 }
@@ -82,7 +85,7 @@ func (s Source) Write(
 			return err
 		}
 	}
-	if err := s.writeRoster(w, o); err != nil {
+	if err := s.writeEnd(w, o); err != nil {
 		return err
 	}
 	return chunks.Close()
@@ -97,15 +100,18 @@ func (s Source) writeHistory(ctx context.Context, w *codec.BlockWriter, outline 
 	return s.History.Write(ctx, w, m)
 }
 
-// writeRoster writes nothing at a level that an earlier release can restore, since that would refuse
-// the file.
-func (s Source) writeRoster(w *codec.BlockWriter, o *checkpoint.Offer) error {
+// writeEnd writes the roster and the time. It leaves each out at a level that a release without it can
+// restore, since that would refuse the file.
+func (s Source) writeEnd(w *codec.BlockWriter, o *checkpoint.Offer) error {
 	meta, err := checkpoint.DecodeMeta(o.Meta)
 	if err != nil || meta.Level < level.SavedRosters {
 		return err
 	}
 
 	_ = w.Block(s.Roster) // Flush returns the error
+	if meta.Level >= level.TimeSteps {
+		_ = w.Block(binary.BigEndian.AppendUint64(nil, uint64(s.Wall)))
+	}
 	return w.Flush()
 }
 

@@ -50,7 +50,7 @@ func (all *Table) Check(p *follower.Proof, known bool) effect.Outcome {
 	if v == nil {
 		return effect.Unknown
 	}
-	return v.Admits(p, known, all.step.ConsensusTime())
+	return v.Admits(p, known, all.step.SteadyTime())
 }
 
 // AdmitError returns nil if the joiner is a follower after an Admit with this outcome, and otherwise

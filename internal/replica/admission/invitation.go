@@ -68,7 +68,7 @@ func (all *Table) Invite(c *command.Invite, res *effect.Result) effect.Outcome {
 	}
 
 	all.CountSearch()
-	now := all.step.ConsensusTime()
+	now := all.step.SteadyTime()
 	if container.Count(all.invitations, func(v *invitation) bool { return v.Valid(now) }) >= MaxInvitations {
 		return effect.Full
 	}
@@ -138,7 +138,7 @@ func (all *Table) AddFollowers(invitation follower.Key, sign int) {
 
 // IsValid reports whether a follower could join again with its invitation.
 func (all *Table) IsValid(invitation follower.Key) bool {
-	return all.invited[invitation].Valid(all.step.ConsensusTime())
+	return all.invited[invitation].Valid(all.step.SteadyTime())
 }
 
 // Fingerprint returns what trust.toml calls a follower's invitation.

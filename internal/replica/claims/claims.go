@@ -154,13 +154,13 @@ func (all *Table) Unclaim(conn command.Conn, filter string, res *effect.Result) 
 	return true
 }
 
-// giveToken gives a ticket the next token. It is at least the consensus time in µs, so tokens rise
+// giveToken gives a ticket the next token. It is at least the event time in µs, so tokens rise
 // even after an old backup is restored.
 func (all *Table) giveToken(t *ticket) {
 	all.step.Meter.Count(1, limit.RecordPrice)
 
-	all.token = max(all.token+1, uint64(max(0, all.step.ConsensusTime()/1000)))
-	t.token, t.index, t.since = all.token, all.step.Index, all.step.ConsensusTime()
+	all.token = max(all.token+1, uint64(max(0, all.step.EventTime()/1000)))
+	t.token, t.index, t.since = all.token, all.step.Index, all.step.SteadyTime()
 	all.step.Counts.ClaimsGranted++
 	all.step.Changes.Touch(all)
 	all.step.Changes.Touch(t)

@@ -17,7 +17,7 @@ type View struct {
 	Node           int    // the holder's node
 	Token          uint64 // 0 if the name is vacant
 	Index          uint64 // the index at which the client got the name
-	Since          int64  // the consensus time of that index
+	Since          int64  // the steady time of that index
 	VacantUntil    int64  // the consensus time at which the next client can get the name; 0 if it is held
 	Lease          time.Duration
 	Waiting        int // the number of connections that wait for the name
@@ -37,7 +37,7 @@ func (all *Table) viewLine(l *line) View {
 		Waiting:  l.length - 1,
 	}
 	if t.until != 0 {
-		v.Token, v.VacantUntil = 0, all.step.ConsensusTimeOf(t.until)
+		v.Token, v.VacantUntil = 0, all.step.SteadyTimeOf(t.until)
 	}
 	return v
 }

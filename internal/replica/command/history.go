@@ -16,7 +16,7 @@ import (
 type Start struct {
 	Index  uint64 // 0: the oldest index in the history
 	Number uint32 // the message's number among the messages of that index
-	Time   int64  // consensus time
+	Time   int64  // event time; see package corrections
 }
 
 // AppendTo appends the position's encoding.

@@ -102,6 +102,6 @@ func (m *Message) HasInstruction() bool {
 // reached level.Positions.
 type Position struct {
 	Index  uint64
-	Gaps   int64  // total length of the cluster's long outages up to that index, in ns (Result.Gaps)
+	Gaps   int64  // Result.Gaps at that index
 	Number uint32 // the message's number among the messages of that index
 }

@@ -26,6 +26,10 @@ type Timer struct {
 	Delay   time.Duration
 	Address netip.Addr // of the publisher, for bans; zero if it has none
 
+	// At is the time of day that the node has turned into Delay, in ns since 1970, or 0 for a plain
+	// delay. It needs level.TimesOfDay, and is at most MaxTime.
+	At int64
+
 	// NormalUser is the Unicode normal form of the publisher's user name, for bans; "" if that is
 	// the session's own spelling. The node supplies it, because Unicode's tables differ between
 	// programs. It needs level.NormalNames, and has at most MaxBanValue bytes.
@@ -45,14 +49,22 @@ func (t *Timer) size() int {
 const (
 	timerCancel = 1 << iota
 	timerNormalUser
+	timerAt
 	timerEnd
 )
 
 func (t *Timer) append(dst []byte) []byte {
-	dst = append(dst, codec.Bit(t.Cancel, timerCancel)|codec.Bit(t.NormalUser != "", timerNormalUser))
+	flags := codec.Bit(t.Cancel, timerCancel) |
+		codec.Bit(t.NormalUser != "", timerNormalUser) |
+		codec.Bit(t.At != 0, timerAt)
+
+	dst = append(dst, flags)
 	dst = codec.AppendString(dst, t.Name)
 	dst = codec.AppendNumbers(dst, uint64(t.Delay))
 	dst = AppendAddress(dst, t.Address)
+	if t.At != 0 {
+		dst = codec.AppendNumbers(dst, uint64(t.At))
+	}
 	return AppendUser(dst, t.NormalUser)
 }
 
@@ -69,12 +81,23 @@ func (d *Decoder) timer() *Timer {
 		Delay:   time.Duration(d.AtMost(uint64(MaxDelay))),
 		Address: d.Address(),
 	}
+	if flags&timerAt != 0 {
+		t.At = d.TimeOfDay()
+	}
 	if flags&timerNormalUser != 0 {
 		t.NormalUser = d.NormalUser()
 	}
 
 	d.Check(!t.Cancel || t.Name != "", "the timer to cancel has no name")
 	return t
+}
+
+// TimeOfDay reads a Timer.At that is not 0.
+func (d *Decoder) TimeOfDay() int64 {
+	d.Require(level.TimesOfDay)
+	at := int64(d.AtMost(MaxTime))
+	d.Check(at > 0, "a timer's time of day is 0")
+	return at
 }
 
 // Address reads what AppendAddress wrote.

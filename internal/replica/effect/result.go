@@ -18,8 +18,9 @@ type Token struct {
 // Result is the result of applying one transaction. The broker receives results in stream order.
 type Result struct {
 	Index   uint64         // index in the stream, from 1
-	Time    int64          // consensus time minus long pauses of the cluster ("gaps", replica/clock.go), ns since 1970
-	Gaps    int64          // total length of the gaps: consensus time − Time
+	Time    int64          // steady time minus long pauses of the cluster ("gaps", replica/clock.go), ns since 1970
+	Gaps    int64          // consensus time − Time: the total length of the gaps, plus Shift
+	Shift   int64          // consensus time − steady time; see package corrections
 	Node    int            // the member or follower that submitted the transaction
 	Header  command.Header // zero if it cannot be decoded, and for a CaughtUp or a StartFollower
 	Outcome Outcome
@@ -70,6 +71,9 @@ type Result struct {
 	InTree bool    // the transaction has a leaf in the stream's Merkle tree; always true from level.Receipts on
 	Salt   leaf.Salt
 }
+
+// SteadyTime returns the transaction's consensus time without its corrections.
+func (r *Result) SteadyTime() int64 { return r.Time + r.Gaps - r.Shift }
 
 // EnsureQueueNews returns Queues, and creates it if it is nil.
 func (r *Result) EnsureQueueNews() *QueueNews {

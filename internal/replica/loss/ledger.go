@@ -71,7 +71,7 @@ type Tally struct {
 // power loss makes the cluster use indexes again.
 type Position struct {
 	Index uint64 `json:"index"`
-	Time  int64  `json:"time"` // consensus time, in ns
+	Time  int64  `json:"time"` // steady time, in ns
 }
 
 // Transaction is what an applied transaction means for a Ledger.

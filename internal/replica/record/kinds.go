@@ -60,6 +60,8 @@ import "crypto/sha256"
 //	clock         -                      the time on the running clock (clock_running.go)
 //	once          index                  the ID of the message at that index, and until when it is
 //	                                     remembered (once/records.go)
+//	corrections   -                      the steps of consensus time, the members' reports of their
+//	                                     clocks, and the last restore (corrections/records.go)
 //	claims        -                      the last token, and the last number of a claimant or ticket
 //	                                     (claims/records.go)
 //	claimant      number                 a connection that has tickets, with its client ID and user
@@ -100,27 +102,28 @@ const (
 	KindBridge
 	KindPiece
 	KindAssembly
-	KindVisitor   = 20
-	KindDeparted  = 21
-	KindBookmark  = 31
-	KindTree      = 32
-	KindWorkQueue = 40
-	KindWorker    = 41
-	KindJob       = 42
-	KindSuspended = 43
-	KindQuota     = 50
-	KindAuthors   = 55
-	KindClock     = 60
-	KindOnce      = 61
-	KindClaims    = 70
-	KindClaimant  = 71
-	KindTicket    = 72
-	KindTimers    = 80
-	KindTimer     = 81
-	KindOwnership = 82
-	KindBudgets   = 90
-	KindRules     = 100
-	KindTrust     = 101
+	KindVisitor     = 20
+	KindDeparted    = 21
+	KindBookmark    = 31
+	KindTree        = 32
+	KindWorkQueue   = 40
+	KindWorker      = 41
+	KindJob         = 42
+	KindSuspended   = 43
+	KindQuota       = 50
+	KindAuthors     = 55
+	KindClock       = 60
+	KindOnce        = 61
+	KindCorrections = 62
+	KindClaims      = 70
+	KindClaimant    = 71
+	KindTicket      = 72
+	KindTimers      = 80
+	KindTimer       = 81
+	KindOwnership   = 82
+	KindBudgets     = 90
+	KindRules       = 100
+	KindTrust       = 101
 )
 
 // Sessions refer to followers, and no kind below theirs is free. So these records have the kind

@@ -35,6 +35,6 @@ func (s *Step) SurelyAfter(d time.Duration) int64 {
 	return s.Running + wait + min(max(wait/(BeatsToDeadline-1), shortestBeat), longestBeat)
 }
 
-// ConsensusTimeOf returns the consensus time at which the running clock will show the given time,
+// SteadyTimeOf returns the steady time at which the running clock will show the given time,
 // unless the cluster stalls.
-func (s *Step) ConsensusTimeOf(at int64) int64 { return s.ConsensusTime() + at - s.Running }
+func (s *Step) SteadyTimeOf(at int64) int64 { return s.SteadyTime() + at - s.Running }

@@ -17,13 +17,17 @@ import (
 type Step struct {
 	// Only the state machine sets these.
 	Index    uint64 // in the stream; 0 before the first transaction
-	Time     int64  // consensus time in ns, minus Gaps
+	Time     int64  // steady time in ns, minus Gaps
 	Gaps     int64  // what is left out of the cluster's long pauses, in ns
 	GapHours int64  // the parts of those pauses that Time includes, in ns
 	Outages  int64  // the part of Time in which sessions waited while the cluster did not order, in ns
 	Running  int64  // the time on the running clock, in ns (clock.go)
 	Level    uint64 // machine level, see package level
 	Messages uint32 // number of messages delivered so far at this index
+
+	// Package corrections sets these, and explains the times.
+	Shift int64 // consensus time minus steady time, in ns
+	Lead  int64 // event time minus consensus time, in ns
 
 	Limits        limit.Limits // InitialLimits, with the values that the members have agreed on
 	InitialLimits limit.Limits
@@ -44,7 +48,13 @@ func New(limits limit.Limits) Step {
 }
 
 // ConsensusTime returns the transaction's consensus time, in ns since 1970.
-func (s *Step) ConsensusTime() int64 { return s.Time + s.Gaps }
+func (s *Step) ConsensusTime() int64 { return s.SteadyTime() + s.Shift }
+
+// SteadyTime returns consensus time without its corrections. Use it for durations and deadlines.
+func (s *Step) SteadyTime() int64 { return s.Time + s.Gaps }
+
+// EventTime returns the transaction's time on the scale of the members' events.
+func (s *Step) EventTime() int64 { return s.ConsensusTime() + s.Lead }
 
 // SessionTime returns the time by which sessions, delayed wills and idle queues age, in ns.
 func (s *Step) SessionTime() int64 { return s.Time - s.Outages }
@@ -57,7 +67,7 @@ func (s *Step) Position() command.Position {
 	if s.Level < level.Positions {
 		return command.Position{}
 	}
-	return command.Position{Index: s.Index, Gaps: s.Gaps, Number: s.Messages}
+	return command.Position{Index: s.Index, Gaps: s.Gaps + s.Shift, Number: s.Messages}
 }
 
 // Author returns the Author to store for a change that the member has submitted.

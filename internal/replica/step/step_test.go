@@ -48,7 +48,7 @@ func TestSurelyAfterAllowsForAJumpOfTheClock(t *testing.T) {
 func TestConsensusTimeIncludesTheGaps(t *testing.T) {
 	s := step.Step{Time: 1000, Gaps: 200, Running: 30}
 	parttest.Equal(t, "now", s.ConsensusTime(), 1200)
-	parttest.Equal(t, "at a deadline", s.ConsensusTimeOf(34), 1204)
+	parttest.Equal(t, "at a deadline", s.SteadyTimeOf(34), 1204)
 }
 
 func TestPositionsAndAuthorsNeedTheirLevels(t *testing.T) {

@@ -15,7 +15,7 @@ type Alarm struct {
 	owner record.Record // stores the alarm; a *delayed for a timer
 	line  *timerLine
 	id    uint64
-	at    int64 // the deadline
+	at    int64 // the deadline, on the clock of its line
 
 	// When its namespace's previous alarm fired, if the budget had run out then; otherwise 0.
 	// See timerLine.Before.
@@ -45,11 +45,20 @@ func (a *Alarm) Before(other *Alarm) bool {
 // Moved implements container.Item.
 func (a *Alarm) Moved(index int) { a.heapIndex = int32(index) }
 
-// timerLine holds the alarms of one namespace. A line in Table.next is never empty.
+// agenda holds the alarms whose deadlines are on one clock.
+type agenda struct {
+	isSteady bool // the clock is steady time, and not the running clock
+
+	lines map[account.Namespace]*timerLine
+	next  container.Heap[*timerLine]
+}
+
+// timerLine holds the alarms of one namespace in an agenda. It is never empty.
 type timerLine struct {
 	account.Namespace
+	agenda              *agenda
 	waiting             container.Heap[*Alarm]
-	container.HeapPlace // in Table.next
+	container.HeapPlace // in agenda.next
 }
 
 // Before implements container.Item. Lines fire by deadline. While the budget is exhausted they take
@@ -90,43 +99,56 @@ func (all *Table) SetNow(a *Alarm, node int) {
 // prepare must be called before an alarm is added that replaces no other. The running clock can
 // stop while none waits, so times from before may not have passed yet.
 func (all *Table) prepare() {
-	if len(all.next) > 0 {
+	if !all.Empty() {
 		return
 	}
 
 	all.heldUntil = 0
+	all.lastStall = 0
 	if all.step.Level < level.Budgets { // later levels keep the clock running; see NeedsClock
 		all.busyUntil = 0
 	}
 	all.step.Changes.Touch(&all.timerState)
 }
 
-// Schedule puts an alarm into its namespace's line.
-func (all *Table) Schedule(space account.Namespace, a *Alarm) {
-	if all.lines == nil {
-		all.lines = map[account.Namespace]*timerLine{}
+// Schedule puts an alarm whose deadline is on the running clock into its namespace's line.
+func (all *Table) Schedule(space account.Namespace, a *Alarm) { all.running.add(space, a) }
+
+func (g *agenda) add(space account.Namespace, a *Alarm) {
+	if g.lines == nil {
+		g.lines = map[account.Namespace]*timerLine{}
 	}
 
-	a.line = all.lines[space]
+	a.line = g.lines[space]
 	if a.line == nil {
-		a.line = &timerLine{Namespace: space}
-		all.lines[space] = a.line
+		a.line = &timerLine{Namespace: space, agenda: g}
+		g.lines[space] = a.line
 	} else {
-		all.next.Remove(a.line.HeapIndex)
+		g.next.Remove(a.line.HeapIndex)
 	}
 	a.line.waiting.Push(a)
-	all.next.Push(a.line)
+	g.next.Push(a.line)
 }
 
 // Unschedule takes an alarm out of its line.
 func (all *Table) Unschedule(a *Alarm) {
 	line := a.line
-	all.next.Remove(line.HeapIndex)
+	g := line.agenda
+
+	g.next.Remove(line.HeapIndex)
 	line.waiting.Remove(int(a.heapIndex))
 	if len(line.waiting) > 0 {
 		line.waiting = container.Shrunk(line.waiting)
-		all.next.Push(line)
+		g.next.Push(line)
 	} else {
-		delete(all.lines, line.Namespace)
+		delete(g.lines, line.Namespace)
+	}
+}
+
+// release frees the memory of an empty agenda, since maps never shrink.
+func (g *agenda) release() {
+	if len(g.next) == 0 {
+		g.lines = nil
+		g.next = nil
 	}
 }

@@ -43,21 +43,53 @@ const (
 	timerBurst    = int64(30 * time.Millisecond) // the most that the budget can save up
 )
 
-// Hold is called after a stall, and keeps timers from firing for stallGrace.
-func (all *Table) Hold() {
-	if len(all.next) > 0 {
-		all.heldUntil = all.step.Running + stallGrace
-		all.step.Changes.Touch(&all.timerState)
+// Hold is called after a stall, and keeps timers from firing for stallGrace. The argument is the
+// time that the running clock has left out.
+func (all *Table) Hold(stall int64) {
+	if all.Empty() {
+		return
 	}
+
+	all.heldUntil = all.step.Running + stallGrace
+	all.lastStall = 0
+	if len(all.steady.next) > 0 {
+		all.lastStall = stall
+	}
+	all.step.Changes.Touch(&all.timerState)
 }
 
 // earliest returns when the next timer may fire, regardless of the budget, or step.NoDeadline.
 func (all *Table) earliest() int64 {
-	if len(all.next) == 0 {
+	return min(all.earliestOf(&all.running), all.earliestOf(&all.steady))
+}
+
+func (all *Table) earliestOf(g *agenda) int64 {
+	if len(g.next) == 0 {
 		return step.NoDeadline
 	}
-	at := all.next[0].waiting[0].at
-	return max(at, min(all.heldUntil, at+longestHold))
+
+	at := all.onRunningClock(g, g.next[0].waiting[0].at)
+	latest := at + longestHold
+	if g.isSteady { // a timer that the stall has made due is held like any other
+		latest += all.lastStall
+	}
+	return max(at, min(all.heldUntil, latest))
+}
+
+// nextLine returns the line whose first alarm fires next. One must be due.
+func (all *Table) nextLine() *timerLine {
+	switch now := all.step.Running; {
+	case all.earliestOf(&all.steady) > now:
+		return all.running.next[0]
+	case all.earliestOf(&all.running) > now:
+		return all.steady.next[0]
+	}
+
+	a, b := all.running.next[0].waiting[0], all.steady.next[0].waiting[0]
+	if max(a.at, a.turn) <= all.onRunningClock(&all.steady, max(b.at, b.turn)) {
+		return a.line
+	}
+	return b.line
 }
 
 // Due returns when the next timer may fire within the budget, or step.NoDeadline.
@@ -78,7 +110,7 @@ func (all *Table) FireDue(res *effect.Result) {
 	}
 	all.busyUntil = max(all.busyUntil, now-timerBurst)
 	for all.Due() <= now {
-		line := all.next[0]
+		line := all.nextLine()
 		before := all.step.Meter.Total()
 		cost := all.fire(line.waiting[0], res)
 		if all.step.Level >= level.Budgets { // this includes recipients that were examined, but got nothing
@@ -87,10 +119,7 @@ func (all *Table) FireDue(res *effect.Result) {
 		all.busyUntil += cost
 
 		if all.behind && len(line.waiting) > 0 {
-			all.next.Remove(line.HeapIndex)
-			line.waiting[0].turn = now
-			all.next.Push(line)
-			all.step.Changes.Touch(line.waiting[0].owner)
+			all.endTurn(line)
 		}
 	}
 	all.behind = all.earliest() <= now
@@ -100,9 +129,22 @@ func (all *Table) FireDue(res *effect.Result) {
 	if len(all.byID) == 0 {
 		all.byID, all.byName = nil, nil
 	}
-	if len(all.next) == 0 {
-		all.lines, all.next = nil, nil
+	all.running.release()
+	all.steady.release()
+}
+
+// endTurn lets the other lines that are due now come first.
+func (all *Table) endTurn(line *timerLine) {
+	g := line.agenda
+	next := line.waiting[0]
+
+	g.next.Remove(line.HeapIndex)
+	next.turn = all.step.Running
+	if g.isSteady {
+		next.turn = all.step.SteadyTime()
 	}
+	g.next.Push(line)
+	all.step.Changes.Touch(next.owner)
 }
 
 // fire publishes a timer's message, or the deletion of an owned value. It returns the cost.

@@ -1,6 +1,7 @@
 package timers
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -19,7 +20,11 @@ func (s *timerState) AppendValue(dst []byte) []byte {
 		uint64(s.heldUntil),
 		uint64(s.busyUntil),
 	)
-	return append(dst, codec.Bit(s.behind, 1))
+	dst = append(dst, codec.Bit(s.behind, 1))
+	if s.lastStall > 0 {
+		dst = codec.AppendNumbers(dst, uint64(s.lastStall))
+	}
+	return dst
 }
 
 // LoadTable reads the record of what all timers share.
@@ -29,6 +34,10 @@ func (all *Table) LoadTable(r *record.Reader) record.Record {
 	s.heldUntil = r.Time()
 	s.busyUntil = r.Time()
 	s.behind = r.Bool()
+	if r.More() {
+		r.Require(level.TimesOfDay)
+		s.lastStall = r.Time()
+	}
 
 	r.Require(level.Timers)
 	r.Check(s.lastID > 0, "the record of timers is stored although no timer was ever set")
@@ -45,6 +54,11 @@ func (t *delayed) AppendKey(dst []byte) []byte {
 
 func (t *delayed) AppendValue(dst []byte) []byte {
 	dst = t.line.AppendTo(dst)
+	if t.timeOfDay != 0 {
+		dst = append(dst, 0, 0) // marks these fields, since neither an ID nor the next field's length is 0
+		dst = codec.AppendNumbers(dst, uint64(t.timeOfDay))
+		dst = append(dst, codec.Bit(t.line.agenda.isSteady, 1))
+	}
 	if t.normalUser != "" {
 		dst = append(dst, 0) // marks this field, since no ID is 0
 		dst = codec.AppendString(dst, t.normalUser)
@@ -60,6 +74,7 @@ func (t *delayed) AppendValue(dst []byte) []byte {
 func (all *Table) LoadTimer(r *record.Reader) record.Record {
 	space := account.ReadNamespace(r)
 	t := &delayed{}
+	g := all.readTimeOfDay(r, t)
 	t.normalUser = readNormalUser(r)
 	t.id = r.Uvarint()
 	t.ReadDeadline(r)
@@ -76,8 +91,22 @@ func (all *Table) LoadTimer(r *record.Reader) record.Record {
 		return nil
 	}
 
-	all.add(space, t)
+	all.add(g, space, t)
 	return t
+}
+
+// readTimeOfDay reads the fields that may follow the namespace, and returns the timer's agenda.
+func (all *Table) readTimeOfDay(r *record.Reader, t *delayed) *agenda {
+	if !bytes.HasPrefix(r.Rest, []byte{0, 0}) {
+		return &all.running
+	}
+
+	r.Fixed(2)
+	t.timeOfDay = r.TimeOfDay()
+	if r.Bool() {
+		return &all.steady
+	}
+	return &all.running
 }
 
 // readNormalUser reads the name that may precede the ID in a timer's record.

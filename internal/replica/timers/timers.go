@@ -12,14 +12,14 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/limit"
 	"github.com/foxmq/foxmq/internal/replica/record"
 	"github.com/foxmq/foxmq/internal/replica/step"
-	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A timer is a delayed message. Its deadline is on the running clock: consensus time without
 // stalls, the periods in which the cluster could not order
 // (docs/internals/decisions/0015-timers.md). Timers belong to a namespace: one for each user or
 // anonymous client. This file stores timers, alarm.go orders them, records.go encodes them, and
-// fire.go publishes them at a limited rate, called the budget.
+// fire.go publishes them at a limited rate, called the budget. time_of_day.go has the timers that
+// count stalls.
 
 // Host is what the timers need from the state machine.
 type Host interface {
@@ -37,6 +37,9 @@ type Client struct {
 	Account   *account.Account
 	Node      int
 	Connected bool // false for a will or a visitor
+
+	// Lag returns how far consensus time is behind after a standstill, in ns. Only times of day need it.
+	Lag func() int64
 }
 
 // Table holds the messages that wait for their deadlines.
@@ -48,14 +51,15 @@ type Table struct {
 
 	byID   map[uint64]*delayed
 	byName map[timerKey]*delayed
-	lines  map[account.Namespace]*timerLine
-	next   container.Heap[*timerLine]
 	bytes  int64
+
+	running agenda
+	steady  agenda
 }
 
 // New returns an empty table.
 func New(s *step.Step, accounts *account.Table, host Host) Table {
-	return Table{step: s, accounts: accounts, host: host}
+	return Table{step: s, accounts: accounts, host: host, steady: agenda{isSteady: true}}
 }
 
 // timerState is the record of what all timers share. Its times are on the running clock.
@@ -63,6 +67,7 @@ type timerState struct {
 	record.State
 	lastID    uint64
 	heldUntil int64 // after a stall, timers do not fire until this time; see stallGrace
+	lastStall int64 // what the running clock has left out of the latest stall, if Table.steady had timers
 
 	// The budget is used up until this time: each published timer moves it forward, and none fires
 	// before it.
@@ -81,6 +86,7 @@ type delayed struct {
 	record.State
 	Alarm
 
+	timeOfDay  int64 // see Timer.At
 	name       string
 	address    netip.Addr
 	normalUser string           // see Timer.NormalUser
@@ -125,8 +131,13 @@ func (all *Table) Follow(from Client, in *command.Timer, msg *command.Message) (
 	} else {
 		all.prepare()
 	}
+
+	g := &all.running
+	if in.At != 0 {
+		g = all.setTimeOfDay(t, in, from.Lag())
+	}
 	t.id = all.NewID()
-	all.add(from.Space, t)
+	all.add(g, from.Space, t)
 	all.Prepay()
 	return effect.Applied, effect.TimerSet
 }
@@ -173,13 +184,13 @@ func (all *Table) cancel(t *delayed) effect.Outcome {
 	return effect.Applied
 }
 
-func (all *Table) add(space account.Namespace, t *delayed) {
+func (all *Table) add(g *agenda, space account.Namespace, t *delayed) {
 	if all.byID == nil {
 		all.byID = map[uint64]*delayed{}
 		all.byName = map[timerKey]*delayed{}
 	}
 	t.owner = t
-	all.Schedule(space, &t.Alarm)
+	g.add(space, &t.Alarm)
 	all.byID[t.id] = t
 	if t.name != "" {
 		all.byName[timerKey{space, t.name}] = t

@@ -124,11 +124,11 @@ func TestStallsHoldATimerForAtMostFiveSeconds(t *testing.T) {
 	f := newFixture(t)
 	f.set("alice", "a", 0)
 	for range 9 {
-		f.table.Hold()
+		f.table.Hold(0)
 		parttest.Equal(t, "after a stall", f.wait(time.Second/2), nil)
 	}
 
-	f.table.Hold()
+	f.table.Hold(0)
 	parttest.Equal(t, "after five seconds", f.wait(time.Second/2), []string{"alice/a"})
 }
 

@@ -13,8 +13,8 @@ import (
 type View struct {
 	ID       uint64 // rises with each timer that is set
 	Name     string
-	Deadline int64            // on the running clock, so it never changes
-	Due      int64            // the consensus time at which it will be published, unless the cluster stalls
+	Deadline int64            // on the running clock, so only that of a time of day ever changes
+	Due      int64            // the steady time at which it will be published, unless the cluster stalls
 	Message  *command.Message // has a Sender
 }
 
@@ -26,7 +26,8 @@ func (v View) Compare(other View) int {
 // All is the unordered sequence of all timers. Transactions may be applied meanwhile.
 func (all *Table) All(yield func(View) bool) {
 	for _, t := range all.byID {
-		if !yield(View{t.id, t.name, t.at, all.step.ConsensusTimeOf(t.at), t.message}) {
+		at := max(0, all.onRunningClock(t.line.agenda, t.at))
+		if !yield(View{t.id, t.name, at, all.step.SteadyTimeOf(at), t.message}) {
 			return
 		}
 	}
@@ -35,15 +36,22 @@ func (all *Table) All(yield func(View) bool) {
 // LacksNormalName reports whether a user, in this spelling, has a timer without a
 // Timer.NormalUser. A ban of another spelling does not stop such a timer.
 func (all *Table) LacksNormalName(user string) bool {
-	line := all.lines[account.Namespace{Holder: account.UserNamed(user)}]
-	return line != nil && slices.ContainsFunc(line.waiting, func(a *Alarm) bool {
+	lacks := func(a *Alarm) bool {
 		t, isTimer := a.owner.(*delayed)
 		return isTimer && t.normalUser == ""
-	})
+	}
+
+	for _, g := range []*agenda{&all.running, &all.steady} {
+		line := g.lines[account.Namespace{Holder: account.UserNamed(user)}]
+		if line != nil && slices.ContainsFunc(line.waiting, lacks) {
+			return true
+		}
+	}
+	return false
 }
 
 // Empty reports whether no timer or other alarm waits.
-func (all *Table) Empty() bool { return len(all.next) == 0 }
+func (all *Table) Empty() bool { return len(all.running.next)+len(all.steady.next) == 0 }
 
 // Has reports whether a timer of this name and topic waits in a namespace.
 func (all *Table) Has(space account.Namespace, name, topic string) bool {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,6 +19,7 @@ type anchor struct {
 	boot   string
 	uptime int64
 	time   int64
+	lead   int64 // see Reading.Lead
 }
 
 // at returns the cluster's time at a later moment; ok is false if the computer has rebooted since.
@@ -34,6 +34,9 @@ func (a anchor) at(now Moment) (time int64, ok bool) {
 // a checksum.
 func (a anchor) encode() string {
 	line := fmt.Sprintf("%s %d %d", a.boot, a.uptime, a.time)
+	if a.lead != 0 {
+		line += fmt.Sprintf(" %d", a.lead)
+	}
 	return fmt.Sprintf("%s %08x\n", line, crc32.ChecksumIEEE([]byte(line)))
 }
 
@@ -42,7 +45,11 @@ func (c *Config) path() string { return filepath.Join(c.Dir, "CLOCK") }
 var errAnchor = errors.New("malformed clock file")
 
 func decodeAnchor(content string) (a anchor, err error) {
-	if _, err := fmt.Sscan(content, &a.boot, &a.uptime, &a.time); err != nil {
+	fields := []any{&a.boot, &a.uptime, &a.time}
+	if len(strings.Fields(content)) > len(fields)+1 {
+		fields = append(fields, &a.lead)
+	}
+	if _, err := fmt.Sscan(content, fields...); err != nil {
 		return anchor{}, fmt.Errorf("%w: %w", errAnchor, err)
 	}
 	if strings.TrimSpace(content)+"\n" != a.encode() {
@@ -51,28 +58,24 @@ func decodeAnchor(content string) (a anchor, err error) {
 	return a, nil
 }
 
-// timeFromFile returns the present time according to the clock file. An invalid file is ignored.
-func (c *Config) timeFromFile(now Moment) (time int64, ok bool) {
+// readAnchor returns the content of the clock file, or zeros if that is missing or invalid.
+func (c *Config) readAnchor() (a anchor) {
 	if c.Dir == "" {
-		return 0, false
+		return a
 	}
+
 	content, err := os.ReadFile(c.path())
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, false
-	}
-	var a anchor
 	if err == nil {
 		a, err = decodeAnchor(string(content))
 	}
-	if err != nil {
+	if files.UnlessMissing(err) != nil {
 		c.Logger.Debug("clock file ignored", zap.String("file", c.path()), zap.Error(err))
-		return 0, false
 	}
-	return a.at(now)
+	return a
 }
 
 // write writes the clock file, unless no directory is configured or the operating system does not
-// report its uptime.
+// report its uptime. After a failure, Run tries again.
 func (c *Clock) write() {
 	c.mu.Lock()
 	a := c.anchor
@@ -81,7 +84,8 @@ func (c *Clock) write() {
 		return
 	}
 	err := files.Write(files.File{Path: c.cfg.path(), Data: []byte(a.encode()), Mode: 0o600})
-	if err != nil {
+	if err != nil && !c.unwritten {
 		c.cfg.Logger.Warn("cannot write clock file", zap.Error(err))
 	}
+	c.unwritten = err != nil
 }

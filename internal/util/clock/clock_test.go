@@ -54,7 +54,7 @@ func (m *machine) run() *Clock {
 // order makes a transaction with a consensus time so far ahead of the true time, and writes
 // the file.
 func (m *machine) order(c *Clock, ahead time.Duration) {
-	c.Agreed(start + int64(m.passed+ahead))
+	c.Agreed(Reading{Steady: start + int64(m.passed+ahead)})
 	select {
 	case <-c.dirty:
 		c.write()
@@ -126,12 +126,12 @@ func TestAgreed(t *testing.T) {
 	m := newMachine(t)
 	c := m.run()
 	for _, ahead := range []time.Duration{-30 * day, 0, Tolerance} {
-		if c.Agreed(start + int64(ahead)) {
+		if c.Agreed(Reading{Steady: start + int64(ahead)}) {
 			t.Errorf("it was put forward to %v", ahead)
 		}
 	}
 	m.expect(t, c, 0)
-	if !c.Agreed(start + int64(30*day)) {
+	if !c.Agreed(Reading{Steady: start + int64(30*day)}) {
 		t.Error("it was not put forward")
 	}
 	m.passed += time.Second
@@ -253,7 +253,7 @@ func TestLyingMemberCannotAdvanceOtherClocks(t *testing.T) {
 		agreed = max(agreed+1000, times[len(times)/2])
 		for _, c := range clocks {
 			if random.IntN(2) == 0 {
-				c.Agreed(agreed)
+				c.Agreed(Reading{Steady: agreed})
 			}
 		}
 		for i, c := range clocks {
@@ -278,7 +278,7 @@ func TestThisMachine(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- c.Run(ctx, func() {}) }()
-	c.Agreed(c.Time())
+	c.Agreed(Reading{Steady: c.Time()})
 	if readMachine().Boot != "" {
 		kit.Await(t, "the file", func() bool { _, err := os.Stat(filepath.Join(dir, "CLOCK")); return err == nil })
 	}

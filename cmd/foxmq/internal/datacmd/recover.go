@@ -130,7 +130,7 @@ func recoverState(
 
 	out := cmd.OutOrStdout()
 	index := s.Position.Chain.Index
-	at := time.Unix(0, s.Machine.Time()).UTC().Format(time.RFC3339)
+	at := time.Unix(0, s.Machine.ConsensusTime()).UTC().Format(time.RFC3339)
 	fmt.Fprintf(out, "this node has index %d, ordered at %s by list %d\n", index, at, s.List.Number)
 	if omit.before > 0 {
 		fmt.Fprintf(out, "left out: transactions from index %d on; they are lost to the new cluster\n", index+1)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/trustvote"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/clock"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -174,6 +176,10 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	fmt.Fprintf(cmd.ErrOrStderr(), "left out: the configuration; %s needs your settings, users.toml, "+
 		"permissions.toml, tokens, secrets, and certificate or authority_N.pem\n", o.Dir)
 	noteMissingRules(cmd.ErrOrStderr(), o.Dir)
+	if ahead := time.Duration(b.Ahead); ahead > clock.Tolerance {
+		output.Warn(cmd.ErrOrStderr(), fmt.Sprintf("the cluster continues %v ahead of this machine's clock; "+
+			"if that clock is right, run foxmq set-time after the start", ahead.Round(time.Second)))
+	}
 
 	output.Warn(cmd.ErrOrStderr(),
 		"cluster users and bans are as in the backup: whoever was removed or banned since can "+

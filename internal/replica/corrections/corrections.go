@@ -1,0 +1,183 @@
+// Package corrections lets consensus time follow a correction of the members' system clocks
+// (docs/internals/decisions/0028-corrections.md).
+//
+// A node's own clock ignores such a correction. Instead, members report what their system clocks
+// show. If more of them than may be faulty are ahead of consensus time, that steps forward. It steps
+// back only after an operator has asked. A step changes the times that people see, and is no elapsed
+// time. So there are three times:
+//
+//	consensus time  the time of messages; it has all steps
+//	steady time     the time by which everything ages; it has no step
+//	event time      the time in the members' events; it has the steps forward, and never goes back
+//
+// All three are equal until the first step.
+package corrections
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/effect"
+	"github.com/foxmq/foxmq/internal/replica/limit"
+	"github.com/foxmq/foxmq/internal/replica/record"
+	"github.com/foxmq/foxmq/internal/replica/step"
+)
+
+// All are in ns.
+const (
+	// MinStep is the difference between two clocks up to which neither is wrong.
+	MinStep = int64(2 * time.Second)
+
+	// lifetime is how long a report or an operator's request counts, in steady time. So faults of
+	// different members at different times do not add up.
+	lifetime = int64(30 * time.Second)
+
+	// longestEstimate is how long a clock is assumed to run on after its report. Members report more
+	// often. More could make a step too long, if steady time has jumped.
+	longestEstimate = int64(6 * time.Second)
+)
+
+// Host is what the corrections need from the state machine.
+type Host interface {
+	// Members returns the size of the present list of members.
+	Members() event.Members
+}
+
+// report is what a member's system clock showed at a steady time.
+type report struct {
+	member int
+	clock  int64
+	at     int64
+}
+
+// Table has the past corrections, and the reports that may lead to the next one.
+type Table struct {
+	record.State
+	step *step.Step // has Shift and Lead
+	host Host
+
+	list    List
+	reports []report // sorted by member
+	askedAt int64    // the steady time of an operator's open request, or 0
+
+	// The step that the next transaction begins with. So each transaction has only one time.
+	pending int64
+
+	restored command.Restored // the latest restore; zero if there was none
+}
+
+// New returns an empty table.
+func New(s *step.Step, host Host) Table { return Table{step: s, host: host} }
+
+// Ask opens an operator's request. Earlier reports do not count for it.
+func (all *Table) Ask() effect.Outcome {
+	all.Forget()
+	all.askedAt = all.step.SteadyTime()
+	all.step.Changes.Touch(all)
+	return effect.Applied
+}
+
+// Report replaces a member's report, and decides on a step.
+func (all *Table) Report(member int, c *command.ReportClock) effect.Outcome {
+	all.step.Meter.Count(1, limit.RecordPrice)
+	all.step.Meter.Count(len(all.reports), limit.RecipientPrice)
+	all.step.Changes.Touch(all)
+
+	all.reports = slices.DeleteFunc(all.reports, func(r report) bool { return r.member == member || !all.counts(r.at) })
+	all.reports = append(all.reports, report{member: member, clock: c.Time, at: all.step.SteadyTime()})
+	slices.SortFunc(all.reports, func(a, b report) int { return cmp.Compare(a.member, b.member) })
+
+	members := all.host.Members()
+	if len(all.reports) <= members.Faulty() {
+		return effect.Applied
+	}
+
+	// A correct member is at least this far ahead. Of a supermajority, one is also at most this far.
+	ahead := all.differences()[members.Faulty()]
+	answered := all.Asked() && len(all.reports) >= members.Quorum()
+	fits := ahead <= command.MaxTime-all.step.EventTime()
+	if ahead > MinStep && fits || answered && ahead < -MinStep {
+		all.pending = ahead
+	}
+	if all.pending != 0 || answered {
+		all.Forget()
+	}
+	return effect.Applied
+}
+
+// counts reports whether something from that steady time still counts.
+func (all *Table) counts(at int64) bool { return all.step.SteadyTime()-at < lifetime }
+
+// differences returns how far the reported clocks are ahead of consensus time, the highest first.
+func (all *Table) differences() []int64 {
+	ahead := make([]int64, len(all.reports))
+	for i, r := range all.reports {
+		ahead[i] = all.aheadBy(r)
+	}
+	slices.Sort(ahead)
+	slices.Reverse(ahead)
+	return ahead
+}
+
+func (all *Table) aheadBy(r report) int64 {
+	since := min(all.step.SteadyTime()-r.at, longestEstimate)
+	return r.clock + since - all.step.ConsensusTime()
+}
+
+// Forget drops the reports and the operator's request, as when the members change.
+func (all *Table) Forget() {
+	if len(all.reports) > 0 || all.askedAt != 0 {
+		all.reports = nil
+		all.askedAt = 0
+		all.step.Changes.Touch(all)
+	}
+}
+
+// Asked reports whether an operator waits for the members' reports.
+func (all *Table) Asked() bool { return all.askedAt != 0 && all.counts(all.askedAt) }
+
+// Proposed reports whether a member has just reported a clock that is ahead.
+func (all *Table) Proposed() bool {
+	return slices.ContainsFunc(all.reports, func(r report) bool { return all.counts(r.at) && all.aheadBy(r) > MinStep })
+}
+
+// Pending reports whether the next transaction must call TakeStep.
+func (all *Table) Pending() bool { return all.pending != 0 }
+
+// TakeStep makes the step that the last transaction has decided on.
+func (all *Table) TakeStep() {
+	from := all.step.ConsensusTime()
+	all.list = all.list.with(all.step.Index, from, from+all.pending)
+	all.setTimes()
+
+	all.pending = 0
+	all.step.Changes.Touch(all)
+}
+
+// setTimes passes the sums of all steps on to the other parts.
+func (all *Table) setTimes() {
+	last := all.list.Last()
+	all.step.Shift = last.Shift
+	all.step.Lead = last.Lead
+}
+
+// List returns the past corrections.
+func (all *Table) List() List { return all.list }
+
+// NoteRestore remembers from where the stream was restored.
+func (all *Table) NoteRestore(c *command.Restored) effect.Outcome {
+	if c.Index >= all.step.Index || *c == all.restored {
+		return effect.Unknown
+	}
+
+	all.step.Meter.Count(1, limit.RecordPrice)
+	all.restored = *c
+	all.step.Changes.Touch(all)
+	return effect.Applied
+}
+
+// LastRestore returns from where the stream was last restored. The index is 0 if that is unknown.
+func (all *Table) LastRestore() command.Restored { return all.restored }
