@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -36,6 +37,7 @@ func runBridges(t *testing.T, cfg Config) (b *Bridges, send func(filter string) 
 
 	cfg.Cluster = "0123456789abcdef"
 	cfg.Members = rpc.New(rpc.Config{})
+	cfg.History = &history.Store{}
 	cfg.Log = zap.NewNop()
 	b = New(cfg)
 	go b.Run(t.Context())

@@ -122,6 +122,7 @@ type Bridges struct {
 	trust    atomic.Pointer[replica.Trust]
 	keptFrom atomic.Uint64 // no bridge needs the history before this index; see releaseOldest
 	rewinds  rewindHolds
+	atLimit  map[string]atLimit // by the bridge's name; only Observe uses it
 
 	created     time.Time     // Config.Started on the steady clock
 	incarnation uint64        // this node's latest in the stream; only Observe uses it
@@ -157,6 +158,7 @@ func (b *Bridges) Observe(m *replica.Machine) uint64 {
 	if view != b.view.Load() {
 		b.view.Store(view)
 		b.changed.Raise()
+		b.promiseBacklogs(view)
 	}
 
 	if b.follows() || view.Held == 0 {

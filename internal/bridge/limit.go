@@ -26,6 +26,36 @@ func (r *runner) room() int64 {
 	return min(r.plan.Limit.Bytes(), max(r.cfg.History.BacklogCapacity(), spec.MinLimit))
 }
 
+// atLimit is what a configuration does at its limit.
+type atLimit struct {
+	config  string
+	refuses bool
+}
+
+// promiseBacklogs tells the history which backlog a full disk must spare. That cannot wait for the
+// runners, since the history is trimmed from the node's start on.
+func (b *Bridges) promiseBacklogs(view *bridges.View) {
+	if b.follows() {
+		return
+	}
+	if b.atLimit == nil || len(b.atLimit) > len(view.All) {
+		b.atLimit = map[string]atLimit{}
+	}
+
+	var first uint64
+	for i := range view.All {
+		s := &view.All[i]
+		if b.atLimit[s.Name].config != s.Config {
+			plan, err := spec.Of(&s.BridgeSpec)
+			b.atLimit[s.Name] = atLimit{config: s.Config, refuses: err != nil || plan.AtLimit == spec.Refuse}
+		}
+		if s.Sends && b.atLimit[s.Name].refuses && (first == 0 || s.Position < first) {
+			first = s.Position
+		}
+	}
+	b.cfg.History.Promise(first)
+}
+
 // watchBacklog enforces the backlog limit and logs skipped parts of the stream. It runs on every
 // node, since a bridge may have no owner.
 func (r *runner) watchBacklog(ctx context.Context) {
@@ -86,9 +116,12 @@ func (e *excess) lasts(position, end uint64) bool {
 	return time.Since(e.since) >= excessGrace
 }
 
+// passingBacklog is the size of a backlog that a bridge has although it keeps up.
+const passingBacklog = 64 << 10
+
 // refuseIfFull opens or closes the bridge's topics to this node's publishers.
 func (r *runner) refuseIfFull(bytes, room int64) {
-	full := bytes > room
+	full := bytes > room || bytes > passingBacklog && r.cfg.History.PromiseAtRisk()
 	if r.refusing.Swap(full) == full {
 		return
 	}

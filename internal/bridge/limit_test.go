@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,8 +95,8 @@ func TestOnlyABridgeThatStaysBehindSkipsAtItsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &Bridges{cfg: Config{Log: zap.NewNop()}}
 		store := history.Open(history.Config{Dir: t.TempDir(), Size: 1 << 30, Held: b.Observe})
-		apply := applyInto(store)
 		b.cfg.History = store
+		apply := applyInto(store)
 		b.cfg.Node = steeringNode{}
 		b.cfg.Stream = steeringNode{apply: apply}
 
@@ -189,4 +190,76 @@ func TestABridgeRefusesBeforeASmallDiskCutsItsBacklog(t *testing.T) {
 			t.Errorf("poses are skipped from %d of %d bytes on", beforeSkipping, accepted)
 		}
 	})
+}
+
+func TestAFullDiskSparesABacklogThatRefuses(t *testing.T) {
+	for atLimit, spared := range map[string]bool{"refuse": true, "drop-oldest": false} {
+		synctest.Test(t, func(t *testing.T) {
+			const floor = 16 << 20
+			dir := t.TempDir()
+			var disk atomic.Int64
+			disk.Store(1 << 30)
+
+			b := &Bridges{cfg: Config{Log: zap.NewNop(), RefusingChanged: func() {}}}
+			store := history.Open(history.Config{
+				Dir:      dir,
+				Size:     1 << 30,
+				Held:     b.Observe,
+				Free:     func() int64 { return disk.Load() - sizeOfFiles(dir) },
+				Headroom: func(int64) int64 { return floor },
+			})
+			b.cfg.History = store
+
+			apply := applyInto(store)
+			apply(&command.SetBridges{Specs: []command.BridgeSpec{{
+				Name: "b", Sends: true, Filters: []string{"report"}, Config: `[[bridge]]
+					name = "b"
+					at-limit = "` + atLimit + `"
+					out = [{ filter = "report" }]
+					mqtt.url = "mqtt://localhost"`,
+			}}})
+			apply(&command.Connect{Connection: 1, ClientID: "c"})
+
+			r := b.newRunner(b.state("b"))
+			var running sync.WaitGroup
+			t.Cleanup(running.Wait)
+			running.Go(func() { store.Run(t.Context()) })
+			running.Go(func() { r.watchBacklog(t.Context()) })
+
+			publish := func(mebibytes int) {
+				for range mebibytes {
+					report := command.Message{Topic: "report", Payload: make([]byte, 1<<20)}
+					apply(&command.Publish{Connection: 1, Message: report})
+				}
+				time.Sleep(2 * time.Second)
+			}
+			leaveFree := func(bytes int64) {
+				disk.Store(sizeOfFiles(dir) + bytes)
+				time.Sleep(2 * time.Second)
+			}
+			place := b.state("b").Position
+
+			// Another program fills the disk, while the backlog is still far from any limit.
+			publish(2)
+			leaveFree(3 << 20)
+			if whole := r.available(place) == place; whole != spared || r.refusing.Load() != spared {
+				t.Fatalf("%s: the history has %v; refusing: %v", atLimit, store.Ranges(), r.refusing.Load())
+			}
+			if !spared {
+				return
+			}
+
+			leaveFree(0)
+			if r.available(place) > place {
+				t.Errorf("a backlog was cut that is too small to help the node: %v", store.Ranges())
+			}
+
+			leaveFree(1 << 30)
+			publish(10)
+			leaveFree(0)
+			if left := b.backlog(b.state("b")); left > 9<<20 || left < 7<<20 {
+				t.Errorf("on a disk without a free byte, %d bytes of 12 MiB are left", left)
+			}
+		})
+	}
 }

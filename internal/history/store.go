@@ -111,6 +111,7 @@ type Store struct {
 	exported atomic.Uint64 // the first index of the backlog that an Export needs; 0: none
 
 	capacity atomic.Pointer[int64] // see BacklogCapacity; nil until trim has measured it
+	promised promisedBacklog
 
 	// These fields are used only by the goroutine that applies transactions.
 	recording bool

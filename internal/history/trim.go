@@ -1,8 +1,10 @@
 package history
 
 import (
+	"cmp"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,6 +17,11 @@ const (
 	// The floors of a large disk.
 	maxFloor     = 1<<30 + floorMargin
 	maxHeldFloor = 256 << 20
+
+	// With fewer free bytes than lastFloor, the node is about to fail to write its log. Only then is a
+	// promised backlog cut. Its publishers are refused from refusalFloor on at the latest.
+	lastFloor    = 2 << 20
+	refusalFloor = 8 << 20
 
 	// holdTicks is the number of ticks (seconds) for which entries are kept after the bridges have
 	// sent them. The entries may be needed again, because after a power loss the bridges may resume
@@ -54,6 +61,32 @@ func (s *Store) BacklogCapacity() int64 {
 // again stays free, since the log and other traffic go on growing while a bridge refuses publishers.
 func (s *Store) noteCapacity(free int64, keep floors) {
 	s.capacity.Store(new(s.savedBytes() + free - keep.held - keep.held/2))
+}
+
+// promisedBacklog is the backlog of the bridges that refuse publishers rather than drop messages.
+type promisedBacklog struct {
+	from   atomic.Uint64 // its first index; 0 if there is none
+	atRisk atomic.Bool
+}
+
+// Promise makes a full disk spare the backlog from an index on, while the node can go on without its
+// space. The index 0 ends that. Promise does not block.
+func (s *Store) Promise(from uint64) { s.promised.from.Store(from) }
+
+// PromiseAtRisk reports whether the disk is so full that the promised backlog will soon be cut. It
+// does not block.
+func (s *Store) PromiseAtRisk() bool { return s.promised.atRisk.Load() }
+
+// lastResort returns how many bytes must become free even at the cost of a promised backlog, or 0. The
+// caller does not hold mu.
+func (s *Store) lastResort(free int64, keep floors) int64 {
+	reachable := free + s.savedBytes()
+	if free >= lastFloor || reachable < 2*lastFloor {
+		return 0
+	}
+
+	// Leave room for a checkpoint. Without one the log would go on growing, and take the whole backlog.
+	return min(max(keep.held/4, 2*lastFloor), reachable)
 }
 
 // onTick adds the first index that the bridges still need to s.holds, which has that index for each
@@ -106,11 +139,28 @@ func (s *Store) trim() {
 		s.cfg.Log.Warn("disk is nearly full; giving up the oldest history", zap.Int64("free", free))
 	}
 
-	for {
-		g := s.nextToRemove(free < keep.held, room)
+	s.promised.atRisk.Store(free < min(refusalFloor, keep.held))
+	promised := cmp.Or(s.promised.from.Load(), math.MaxUint64)
+	needed := s.lastResort(free, keep)
+
+	for warned := false; ; {
+		var cutBefore uint64
+		if free < needed {
+			cutBefore = math.MaxUint64
+		} else if free < keep.held {
+			cutBefore = promised
+		}
+
+		g := s.nextToRemove(cutBefore, room)
 		if g == nil || !s.drop(g) {
 			return
 		}
+		if g.last >= promised && !warned {
+			s.cfg.Log.Warn("disk is full; deleting a bridge's backlog so that the node can go on",
+				zap.Uint64("first", g.first), zap.Int64("free", free))
+			warned = true
+		}
+
 		if g.file != "" {
 			free += g.size
 		}
@@ -168,9 +218,9 @@ func (s *Store) Removable() int64 {
 	return bytes
 }
 
-// nextToRemove returns the oldest segment if a limit requires its removal, or else nil. If the disk
-// is full, that includes a bridge's backlog. The caller holds s.disk.
-func (s *Store) nextToRemove(full bool, room int64) *segment {
+// nextToRemove returns the oldest segment if a limit requires its removal, or else nil. Before the
+// index cutBefore, that includes a bridge's backlog. The caller holds s.disk.
+func (s *Store) nextToRemove(cutBefore uint64, room int64) *segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.segments) == 0 || s.segments[0] == s.open {
@@ -181,7 +231,7 @@ func (s *Store) nextToRemove(full bool, room int64) *segment {
 
 	// Leave room for the two versions of a rewritten segment.
 	large := s.cfg.Size > 0 && s.size()+2*s.segmentSize() > s.cfg.Size
-	if full || g.last < s.firstHeld() && (old || large || room < 0 || !s.Keeps()) {
+	if g.last < cutBefore || g.last < s.firstHeld() && (old || large || room < 0 || !s.Keeps()) {
 		s.floor = max(s.floor, g.last)
 		return g
 	}
