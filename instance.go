@@ -174,6 +174,7 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
+	i.revoked.Saves = i.saves
 
 	i.node, err = node.NewHost(node.Config{
 		Self:        -1,

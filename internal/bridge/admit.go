@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
@@ -30,12 +31,18 @@ func (b *Bridges) Admit(m *command.Message) (code mqtt.ReasonCode, order bool) {
 }
 
 // Greet returns the CONNACK properties that tell another cluster's bridge this cluster's ID. That
-// bridge adds the ID to the messages that it receives from here, to prevent loops.
+// bridge adds the ID to the messages that it receives from here, to prevent loops. It also learns
+// of the last restore, which may have taken messages that this cluster had acknowledged.
 func (b *Bridges) Greet(clientID string) mqtt.UserProperties {
 	if connector.ClusterOf(clientID) == "" {
 		return nil
 	}
-	return mqtt.UserProperties(nil).Add(connector.ClusterProperty, b.cfg.Cluster)
+
+	properties := mqtt.UserProperties(nil).Add(connector.ClusterProperty, b.cfg.Cluster)
+	if noted := b.restored.Load(); noted != 0 {
+		properties = properties.Add(connector.RestoreProperty, strconv.FormatInt(noted, 10))
+	}
+	return properties
 }
 
 // gate keeps publishers from a bridge's topics while its backlog is at the limit.

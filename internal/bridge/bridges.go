@@ -98,7 +98,7 @@ type Stream interface {
 	Check(*command.Message) error
 	// Arrival returns command.Import.Arrived for a message that this node has had for the given time.
 	Arrival(ago time.Duration) int64
-	// Age returns how long ago a consensus time was, whatever this node's wall clock shows.
+	// Age returns how long ago a steady time was, whatever this node's wall clock shows.
 	Age(ordered time.Time) time.Duration
 }
 
@@ -120,6 +120,7 @@ type Bridges struct {
 	left    chan struct{} // closed when Run has returned
 
 	trust    atomic.Pointer[replica.Trust]
+	restored atomic.Int64  // Restore.Noted of the cluster's last restore
 	keptFrom atomic.Uint64 // no bridge needs the history before this index; see releaseOldest
 	rewinds  rewindHolds
 	atLimit  map[string]atLimit // by the bridge's name; only Observe uses it
@@ -150,6 +151,9 @@ func New(cfg Config) *Bridges {
 // index that a bridge still needs from this node, or 0.
 func (b *Bridges) Observe(m *replica.Machine) uint64 {
 	b.noteStart(m)
+	if noted := m.Corrections().LastRestore().Noted; noted != b.restored.Load() {
+		b.restored.Store(noted)
+	}
 	if trust := m.Trust(); trust != b.trust.Load() {
 		b.trust.Store(trust)
 	}

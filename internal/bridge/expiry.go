@@ -13,6 +13,11 @@ import (
 // and may stand still after the boot. So max-age also counts on the steady clock, from when the
 // record was read or the node started, and a record whose age cannot be known is too old.
 
+// steady converts the consensus time of an index, so that corrections of the clocks age nothing.
+func (b *Bridges) steady(index uint64, ordered time.Time) time.Time {
+	return time.Unix(0, b.cfg.History.Corrections().Steady(index, ordered.UnixNano()))
+}
+
 // noteStart remembers the last index before this node's latest start.
 func (b *Bridges) noteStart(m *replica.Machine) {
 	if b.cfg.Started.IsZero() {
@@ -48,7 +53,8 @@ func (o *owner) limitAge(r *connector.Record, maxAge time.Duration) {
 	case r.ID.Index <= o.lastUndated:
 		r.Deadline = time.Now()
 	case r.ID.Index <= o.bridges.beforeStart.Load():
-		ageAtStart := max(0, o.cfg.Started.Sub(r.Time))
+		started := o.bridges.steady(o.bridges.beforeStart.Load(), o.cfg.Started)
+		ageAtStart := max(0, started.Sub(o.bridges.steady(r.ID.Index, r.Time)))
 		r.Deadline = o.bridges.created.Add(maxAge - ageAtStart)
 	default:
 		r.Deadline = time.Now().Add(maxAge)
@@ -88,7 +94,7 @@ func (o *owner) aged(r *connector.Record) (_ connector.Record, fresh bool) {
 	if !r.HasExpiry && r.MaxAge == 0 {
 		return *r, !o.overdue(r)
 	}
-	age := o.cfg.Stream.Age(r.Time)
+	age := o.cfg.Stream.Age(o.bridges.steady(r.ID.Index, r.Time))
 
 	// The original keeps the deadline, so that a record which a connector found overdue stays so.
 	if due := time.Now().Add(r.MaxAge - age); r.MaxAge > 0 && due.Before(r.Deadline) {

@@ -111,12 +111,13 @@ func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog in
 		return errors.New("the message's bridge was removed; configure a bridge of the same name")
 	}
 	record, _ := connector.ParseRecordID(id) // an invalid id gives the zero ID, which never counts as erased
+	ordered := b.steady(record.Index, l.Time)
 	expired := l.Message.HasExpiry && !l.Time.IsZero() &&
-		b.cfg.Stream.Age(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
+		b.cfg.Stream.Age(ordered) >= time.Duration(l.Message.Expiry)*time.Second
 
 	tooOld := false
 	if rule := p.Match(l.Message.Topic); rule != nil && rule.MaxAge.Duration() > 0 && l.Event == "" {
-		tooOld = !l.Time.IsZero() && b.cfg.Stream.Age(l.Time) >= rule.MaxAge.Duration()
+		tooOld = !l.Time.IsZero() && b.cfg.Stream.Age(ordered) >= rule.MaxAge.Duration()
 	}
 	return cmp.Or(
 		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil,

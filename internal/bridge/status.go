@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
@@ -123,7 +124,10 @@ func (o *owner) describe(s *Status) {
 	records, oldest := o.window.lag()
 	s.LagMessages = records
 	if oldest != nil {
-		s.Oldest, s.LagSeconds = oldest.ID.Index, max(0, time.Since(oldest.Time).Round(time.Millisecond).Seconds())
+		now := o.bridges.steady(math.MaxUint64, time.Now())
+		lag := now.Sub(o.bridges.steady(oldest.ID.Index, oldest.Time))
+		s.Oldest = oldest.ID.Index
+		s.LagSeconds = max(0, lag.Round(time.Millisecond).Seconds())
 	}
 }
 

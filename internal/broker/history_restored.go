@@ -66,7 +66,7 @@ func followRestore(store *history.Store, from *command.Start, seen string) error
 func (c *client) restoreBefore(read uint64, seen time.Time) (none command.Restored, _ error) {
 	b := c.broker
 	var restored command.Restored
-	if err := b.config.State.Do(func(m *replica.Machine) { restored = m.Corrections().LastRestore() }); err != nil {
+	if err := c.withState(func(m *replica.Machine) { restored = m.Corrections().LastRestore().Restored }); err != nil {
 		return none, err
 	}
 

@@ -112,11 +112,11 @@ func (r *request) wantHistory(p *mqtt.Subscribe) {
 }
 
 // toEventTime converts the consensus time of a start, which may have gone back since.
-func (b *Broker) toEventTime(from *command.Start) error {
+func (c *client) toEventTime(from *command.Start) error {
 	if from.Time == 0 {
 		return nil
 	}
-	return b.config.State.Do(func(m *replica.Machine) {
+	return c.withState(func(m *replica.Machine) {
 		from.Time = m.Corrections().List().Start(from.Time, m.ConsensusTime())
 	})
 }
@@ -126,7 +126,7 @@ func (b *Broker) toEventTime(from *command.Start) error {
 func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure error) {
 	failure = c.awaitSnapshots(0) // earlier requests may still change the subscriptions
 	for done := 0; done < len(wanted) && failure == nil; done += chunkFilters {
-		err := c.broker.config.State.Do(func(m *replica.Machine) {
+		err := c.withState(func(m *replica.Machine) {
 			if c.persistent && m.Level() < level.History {
 				failure = errNoRecalls
 				return
@@ -161,7 +161,7 @@ func (c *client) checkHistoryStart(from *command.Start, seen string) error {
 	if err := c.resumeAfterRestore(from, seen); err != nil {
 		return err
 	}
-	if err := c.broker.toEventTime(from); err != nil {
+	if err := c.toEventTime(from); err != nil {
 		return err
 	}
 

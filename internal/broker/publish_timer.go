@@ -169,7 +169,7 @@ func (c *client) holdsBackTimer(in *instructed, to string) (does bool) {
 	}
 
 	c.source.Pause()
-	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+	_ = c.withState(func(m *replica.Machine) { // fails only if the node has stopped
 		does = in.Timer.Cancel || m.HasTimer(c.routes.name, in.Timer.Name, to)
 	})
 	return does

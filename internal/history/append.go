@@ -102,6 +102,9 @@ func (s *Store) Append(m *replica.Machine, r *effect.Result) {
 		if !s.open.inTree() && r.InTree {
 			s.begin(newSegment(r.Index, max(s.open.after, s.open.until), true, &merkle.Edge{}))
 		}
+		if s.followsLongPause(r) {
+			s.rotate()
+		}
 		s.open.add(&s.entry, m.Tree)
 	}
 	clear(s.entry.Items)

@@ -97,6 +97,7 @@ type Store struct {
 
 	corrections atomic.Pointer[corrections.List]
 	shift       int64 // of the latest of them; only Resume and Append use it
+	steady      int64 // the steady time of the last entry; only Append uses it
 
 	erasures  atomic.Bool                     // true if the map erased is not empty
 	sealedOne atomic.Bool                     // a segment was sealed since the last awaitDisk

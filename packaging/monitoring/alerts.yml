@@ -460,6 +460,12 @@ groups:
         annotations:
           summary: "The state of {{ $labels.instance }} does not load"
           description: Restart no node. foxmq status names the record.
+      - alert: FoxMQClientBug
+        expr: foxmq_problems{kind="client_bug"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a bug in foxmq has closed a client"
+          description: foxmq status names the client, and the log has the stack.
       - alert: FoxMQClientStuck
         expr: foxmq_problems{kind="client_stuck"} > 0
         labels: {severity: warning}

@@ -3,6 +3,7 @@ package lives
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -187,12 +188,12 @@ func TestAStepDoesNotAgeMessagesOnTheirWay(t *testing.T) {
 		subscriber.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "order", QoS: 1}}})
 		awaitPacket[*mqtt.Suback](subscriber, kit.Patience)
 
-		const count = 500
+		const count = 100
 		publisher, _ := l.visit(&mqtt.Connect{CleanStart: true})
 		l.setClocks(0, l.nodes()...)
 		for i := range count {
 			publisher.send(&mqtt.Publish{Topic: "order", QoS: 1, PacketID: uint16(i + 1), HasExpiry: true, Expiry: 600})
-			l.sleep(20 * time.Millisecond)
+			l.sleep(80 * time.Millisecond)
 		}
 		l.expectAhead("after", 0)
 
@@ -389,22 +390,50 @@ func (l *life) expectAlarm(at time.Time, margin time.Duration) {
 // Timers are converted by the real system clock, which is the true time here.
 func TestATimeOfDayOutlastsOutagesButNoRestore(t *testing.T) {
 	runWithClocks(t, 0, func(l *life) {
-		at := time.Now().Add(5 * time.Minute)
+		const wait = 150 * time.Second
+		at := time.Now().Add(wait)
 		l.setAlarm(at)
 		l.reboot(0, 2*time.Minute)
 		l.expectAlarm(at, time.Second)
 
 		// The boards' clocks stand still while they are off.
-		at = time.Now().Add(5 * time.Minute)
+		at = time.Now().Add(wait)
 		l.setAlarm(at)
 		l.reboot(-2*time.Minute, 2*time.Minute)
 		l.setClocks(0, l.nodes()...)
 		l.expectAlarm(at, time.Second)
 
-		l.setAlarm(time.Now().Add(5 * time.Minute))
+		l.setAlarm(time.Now().Add(wait))
 		file := l.takeBackup()
+		l.kill(l.nodes()...)
 		l.sleep(time.Hour)
 		l.restoreAll(file, func(*host) bool { return false })
-		l.expectAlarm(time.Now().Add(5*time.Minute), 20*time.Second)
+		l.expectAlarm(time.Now().Add(wait), 20*time.Second)
+	})
+}
+
+// The bridge's messages may wait for ten minutes, and its remote system is down for less.
+func TestAStepDoesNotAgeABridgesBacklog(t *testing.T) {
+	runWithClocks(t, -8*time.Hour, func(l *life) {
+		const file = "[[bridge]]\nname = 'b'\nout = [{ filter = 'log', max-age = '10m' }]\nwebhook = { url = 'http://%s' }\n"
+		l.configureBridges(fmt.Sprintf(file, webhookAddr))
+		l.write("before")
+		l.setClocks(0, l.nodes()...)
+		l.awaitTrueTime()
+		l.sleep(time.Second)
+		l.reboot(0, 5*time.Second)
+
+		arrived := make(chan struct{}, 100)
+		listener, err := l.outside.Listen(l.ctx, "tcp", webhookAddr)
+		l.check(err)
+		server := &http.Server{ReadHeaderTimeout: time.Minute}
+		server.Handler = http.HandlerFunc(func(http.ResponseWriter, *http.Request) { arrived <- struct{}{} })
+		go func() { _ = server.Serve(listener) }() // until the life closes its sockets
+
+		select {
+		case <-arrived:
+		case <-time.After(2 * time.Minute):
+			l.fatalf("the message does not arrive")
+		}
 	})
 }

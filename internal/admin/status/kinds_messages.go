@@ -91,6 +91,7 @@ var bridgeKinds = []kind{{
 		lag := time.Duration(b.LagSeconds) * time.Second
 		l.report(!b.Paused && !b.Failing && lag > time.Minute, subject,
 			"%s is behind: its oldest message has waited for %v", subject, lag)
+		l.report(b.SessionLoss != "" && !b.Failing && lag <= time.Minute, subject, "%s: %s", subject, b.SessionLoss)
 	}),
 }, {
 	name: "bridge_unowned", alert: "FoxMQBridgeCannotRun", severity: inspect.Warning, cluster: true, brief: true,

@@ -119,6 +119,7 @@ func faults() map[string]func(*scene) {
 		"pool_nearly_full":    func(s *scene) { s.Node.PoolBytes = 80 },
 		"cluster_time_ahead":  func(s *scene) { s.Node.TimeAhead = new(11 * time.Second) },
 		"cluster_time_behind": func(s *scene) { s.Node.TimeAhead = new(-11 * time.Second) },
+		"client_bug":          func(s *scene) { s.Broker.Bugs = s.count },
 		"clock_wrong":         func(s *scene) { s.Node.ClockAhead = new(-11 * time.Second) },
 		"key_used_twice":      func(s *scene) { s.Gossip.Doubles = 1 },
 

@@ -35,6 +35,9 @@ type Cluster interface {
 //
 // Concurrency: one goroutine calls Run; any may call the other methods.
 type List struct {
+	// Saves repeats what a full disk refuses. It may be nil. Set it before the first change.
+	Saves *files.Retrier
+
 	paths   []string
 	log     *zap.Logger
 	changed pace.Signal
@@ -128,7 +131,7 @@ func (l *List) record(table *replica.FollowerTable) {
 	var failures error
 	data := []byte(strings.Join(l.ids, "\n") + "\n")
 	for _, path := range l.paths {
-		err := files.Write(files.File{Path: path, Data: data, Mode: 0o644})
+		err := l.Saves.Write(files.File{Path: path, Data: data, Mode: 0o644})
 		failures = errors.Join(failures, err)
 		l.unsaved = l.unsaved && err != nil
 	}

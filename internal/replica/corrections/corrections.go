@@ -53,6 +53,12 @@ type report struct {
 	at     int64
 }
 
+// Restore is a point from which the stream has continued anew.
+type Restore struct {
+	command.Restored
+	Noted int64 // the consensus time of that command, which tells restores of one backup apart
+}
+
 // Table has the past corrections, and the reports that may lead to the next one.
 type Table struct {
 	record.State
@@ -66,7 +72,7 @@ type Table struct {
 	// The step that the next transaction begins with. So each transaction has only one time.
 	pending int64
 
-	restored command.Restored // the latest restore; zero if there was none
+	restored Restore // the latest; zero if there was none
 }
 
 // New returns an empty table.
@@ -169,15 +175,15 @@ func (all *Table) List() List { return all.list }
 
 // NoteRestore remembers from where the stream was restored.
 func (all *Table) NoteRestore(c *command.Restored) effect.Outcome {
-	if c.Index >= all.step.Index || *c == all.restored {
+	if c.Index >= all.step.Index || *c == all.restored.Restored {
 		return effect.Unknown
 	}
 
 	all.step.Meter.Count(1, limit.RecordPrice)
-	all.restored = *c
+	all.restored = Restore{Restored: *c, Noted: all.step.ConsensusTime()}
 	all.step.Changes.Touch(all)
 	return effect.Applied
 }
 
 // LastRestore returns from where the stream was last restored. The index is 0 if that is unknown.
-func (all *Table) LastRestore() command.Restored { return all.restored }
+func (all *Table) LastRestore() Restore { return all.restored }

@@ -155,6 +155,7 @@ func TestTheListConvertsTheTimesOfEarlierIndexes(t *testing.T) {
 	for _, p := range past {
 		parttest.Equal(t, "steady time", f.table.List().Steady(p.index, p.consensus), p.steady)
 		parttest.Equal(t, "event time", f.table.List().Event(p.index, p.consensus), p.event)
+		parttest.Equal(t, "too early by a later index", f.table.List().Steady(f.Step.Index, p.consensus) < p.steady, false)
 	}
 }
 
@@ -191,5 +192,5 @@ func TestOnlyTheFirstMemberNotesARestore(t *testing.T) {
 	parttest.Equal(t, "future", f.table.NoteRestore(&command.Restored{Index: 9}), effect.Unknown)
 	parttest.Equal(t, "first", f.table.NoteRestore(&restored), effect.Applied)
 	parttest.Equal(t, "second", f.table.NoteRestore(&restored), effect.Unknown)
-	parttest.Equal(t, "restore", f.table.LastRestore(), restored)
+	parttest.Equal(t, "restore", f.table.LastRestore().Restored, restored)
 }

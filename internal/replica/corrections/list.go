@@ -56,8 +56,15 @@ func (l List) at(index uint64) Correction {
 // Last returns the latest correction, or zeros.
 func (l List) Last() Correction { return l.at(math.MaxUint64) }
 
-// Steady converts the consensus time of an index to steady time, by which everything ages.
-func (l List) Steady(index uint64, consensus int64) int64 { return consensus - l.at(index).Shift }
+// Steady converts the consensus time of an index to steady time, by which everything ages. If only a
+// later index is known, the result may be too late, but is not too early.
+func (l List) Steady(index uint64, consensus int64) int64 {
+	c := l.at(index)
+	for c.Index > 0 && consensus < c.To {
+		c = l.at(c.Index - 1)
+	}
+	return consensus - c.Shift
+}
 
 // Event converts the consensus time of an index to event time, which rises along the stream.
 func (l List) Event(index uint64, consensus int64) int64 { return consensus + l.at(index).Lead }

@@ -17,6 +17,7 @@ func (all *Table) AppendValue(dst []byte) []byte {
 		uint64(all.pending),
 		all.restored.Index,
 		uint64(all.restored.Time),
+		uint64(all.restored.Noted),
 	)
 
 	dst = codec.AppendNumbers(dst, uint64(len(all.list)))
@@ -48,6 +49,7 @@ func (all *Table) Load(r *record.Reader) record.Record {
 	all.pending = r.Time()
 	all.restored.Index = r.Uvarint()
 	all.restored.Time = r.Time()
+	all.restored.Noted = r.Time()
 
 	r.Each(maxCorrections, func() { all.loadCorrection(r) })
 	r.Each(event.MaxMembers, func() { all.loadReport(r) })

@@ -146,8 +146,9 @@ var descriptions = [...]Description{
 		Name:   "bridge_gap",
 		Fault:  true,
 		AtMost: true,
-		Cause:  "A bridge skipped messages that no node had on its disk any more.",
-		Remedy: "Keep enough disk space free, and let bridges catch up before you replace or restore all nodes.",
+		Cause:  "A bridge had to send messages, or send them again, that no node had on its disk any more.",
+		Remedy: "Keep enough disk space free, let bridges catch up before you replace or restore all nodes, " +
+			"and use --keep-stream if the remote system can lose data.",
 	},
 	BridgeRefused: {
 		Name:   "bridge_refused",
