@@ -464,7 +464,7 @@ groups:
         expr: foxmq_problems{kind="client_bug"} > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: a bug in foxmq has closed a client"
+          summary: "{{ $labels.instance }}: a bug in FoxMQ has closed a client"
           description: foxmq status names the client, and the log has the stack.
       - alert: FoxMQClientStuck
         expr: foxmq_problems{kind="client_stuck"} > 0

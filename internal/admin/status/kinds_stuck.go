@@ -22,7 +22,7 @@ var stuckKinds = []kind{{
 	find:   func(l *check) { l.stuckClients(true) },
 }, {
 	name: "client_bug", alert: "FoxMQClientBug", severity: inspect.Warning,
-	title:  "a bug in foxmq has closed a client",
+	title:  "a bug in FoxMQ has closed a client",
 	remedy: "report the stack that the log has; if a waiting message causes it, remove the client's session",
 	find: func(l *check) {
 		l.report(l.growth("", l.Broker.Bugs) > 0, "", "%s", withCause(l.kind.title, l.Broker.LastBug))

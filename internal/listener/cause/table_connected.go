@@ -188,7 +188,7 @@ var (
 	})
 	Bug = define(Cause{
 		Name: "bug", Code: mqtt.ImplementationSpecificError,
-		Text:   "the node has met a bug in foxmq while it served the client",
+		Text:   "the node has met a bug in FoxMQ while it served the client",
 		Remedy: "report the stack that the log has; if a waiting message causes it, remove the session",
 	})
 	Memory = define(Cause{
