@@ -27,8 +27,10 @@ func (b *Broker) RecordLosses(r *effect.Result) {
 		NewSession: newSession,
 		Replayed:   b.machine == nil,
 	}
-	// With the time of the transaction, a node that catches up does not report old losses as new.
-	b.losses.Apply(&tx, time.Unix(0, min(tx.Time, time.Now().UnixNano())))
+
+	// With the date of the transaction, a node that catches up does not report old losses as new.
+	date := r.Time + r.Gaps
+	b.losses.Apply(&tx, time.Unix(0, min(date, time.Now().UnixNano())))
 }
 
 // newSessionOf returns the client whose persistent session a transaction has begun, or "".
