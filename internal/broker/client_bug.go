@@ -83,8 +83,11 @@ func (c *client) closeOnPanic(topic string, f func()) {
 	}
 }
 
+// CloseOnPanic is closeOnPanic for work without a message at hand. It implements netio.Owner.
+func (c *client) CloseOnPanic(f func()) { c.closeOnPanic("", f) }
+
 // goHelper runs f on a goroutine that the connection's end waits for. A panic closes the connection.
-func (c *client) goHelper(f func()) { c.helpers.Go(func() { c.closeOnPanic("", f) }) }
+func (c *client) goHelper(f func()) { c.helpers.Go(func() { c.CloseOnPanic(f) }) }
 
 // goVital is goHelper for work that the connection's end needs. A panic ends the process.
 func (c *client) goVital(f func()) {

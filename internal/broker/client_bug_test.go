@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
@@ -87,6 +88,21 @@ func TestABugInTheHandshakeEndsOnlyItsClient(t *testing.T) {
 		victim := k.attach("odd", mqtt.V5, func(c net.Conn) net.Conn { return buggyConn{c} })
 		victim.connect()
 		victim.gets("closed")
+	})
+}
+
+func TestABugWhileReadingAheadEndsOnlyItsClient(t *testing.T) {
+	playBug(t, broker.Config{MaxPublishRate: 1}, "", func(k *kit, _ *peer) {
+		victim := k.attach("victim", mqtt.V5, func(c net.Conn) net.Conn { return buggyConn{c} })
+		victim.connect()
+		victim.take()
+		for range 20 {
+			victim.publish("b", "x", 0, 0)
+		}
+		time.Sleep(time.Second / 2) // the reader is now paused
+
+		victim.publish("b", "odd", 0, 0)
+		victim.gets("DISCONNECT 83", "closed")
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"net"
 	"slices"
 	"time"
 
@@ -75,14 +76,19 @@ func (s *Source) ReadAhead(limit int) <-chan struct{} {
 	if q.reading == nil && q.err == nil && s.QueuedBytes() < limit {
 		q.reading = make(chan struct{})
 		q.chunk = q.chunk[:min(BufferSize, limit-s.QueuedBytes())]
-		go func() {
-			n, err := s.Deadlines.conn.Read(q.chunk)
-			q.chunk = q.chunk[:n]
-			q.readErr = err
-			close(q.reading)
-		}()
+		go s.readChunk(q)
 	}
 	return q.reading
+}
+
+// readChunk makes one read for the queue. After a panic, the input ends there.
+func (s *Source) readChunk(q *inputQueue) {
+	n := 0
+	q.readErr = net.ErrClosed
+	s.owner.CloseOnPanic(func() { n, q.readErr = s.Deadlines.conn.Read(q.chunk) })
+
+	q.chunk = q.chunk[:n]
+	close(q.reading)
 }
 
 // collect queues the result of a read that has ended.

@@ -72,6 +72,9 @@ type Owner interface {
 	Flush()         // sends the answers and messages that have collected; called before any wait
 	ForgetMessage() // drops references into the read buffer; called when the buffer is released
 	Resume()        // goes on reading; called on a new goroutine when a rest ends
+
+	// Calls a function on a goroutine other than the reader's, and closes the connection if it panics.
+	CloseOnPanic(f func())
 }
 
 // Init prepares a Source, which must not be copied afterwards. The key identifies the client for
