@@ -55,7 +55,7 @@ type Standing struct {
 	Unready string // why it takes no part in consensus; "" if it does
 	Fetches string // see Stream.StillFetches
 
-	// Holdings is nil if the member is silent, or runs a release that does not report them.
+	// Holdings is nil if the member has not reported them, as those of older releases cannot.
 	Holdings *history.Holdings
 }
 
@@ -94,14 +94,23 @@ func (c *Cluster) Spare(ctx context.Context, store *history.Store, without, unre
 		if s.Silent {
 			return
 		}
-		switch h, err := store.AskHoldings(ctx, s.Member, slices.Contains(without, s.Member)); {
-		case err == nil:
+		leaves := slices.Contains(without, s.Member)
+		if h, err := store.AskHoldings(ctx, s.Member, leaves); err == nil {
 			all[i].Holdings = &h
-		case !errors.Is(err, rpc.ErrOlder) && s.Unready == "":
-			all[i] = silentStanding(s.Member)
+		} else {
+			all[i] = s.withoutHoldings(err, leaves)
 		}
 	})
 	return JudgeSpare(all, without)
+}
+
+// withoutHoldings returns the standing of a member that runs, but has failed to report its holdings.
+// If it stays, nothing may depend on it. If it leaves, it may still have what the others lack.
+func (s Standing) withoutHoldings(err error, leaves bool) Standing {
+	if leaves || s.Unready != "" || errors.Is(err, rpc.ErrOlder) {
+		return s
+	}
+	return silentStanding(s.Member)
 }
 
 // Self returns the number of this node.
@@ -131,6 +140,11 @@ func JudgeSpare(all []Standing, without []int) Spare {
 			others = append(others, s)
 		}
 	}
+	if len(leaving) < len(without) { // such a node cannot ask the members
+		answer.object(ObstacleCatchingUp, "it is no member; if it was removed, it stops when the members have its data")
+		return answer
+	}
+
 	ready := container.Count(others, func(s Standing) bool { return s.Unready == "" })
 	copies := min(size.Faulty()+1, len(others))
 

@@ -152,6 +152,9 @@ func assumedHoldings(others []Standing) *history.Holdings {
 		if h := s.Holdings; h != nil {
 			assumed.Last = max(assumed.Last, h.Last)
 			assumed.Except = append(assumed.Except, h.Except...)
+			if h.Bridges > 0 && (assumed.Bridges == 0 || h.Bridges < assumed.Bridges) {
+				assumed.Bridges = h.Bridges
+			}
 		}
 	}
 	assumed.Ranges = []history.Range{{First: 1, Last: assumed.Last}}

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"errors"
 	"math"
 	"math/rand/v2"
 	"strings"
@@ -30,6 +31,9 @@ func bridgeWaits(h *history.Holdings)  { h.Bridges = 5 }
 func isAtLimit(h *history.Holdings)    { h.Recent = 50 }
 func keepsNone(h *history.Holdings)    { h.Keeps = false }
 func leavesOut(h *history.Holdings)    { h.Except = []string{"camera/#"} }
+
+// mute returns a member that is ready, but fails to report its holdings.
+func mute(leaves bool) Standing { return Standing{}.withoutHoldings(errors.New("no answer"), leaves) }
 
 // kindsOf asks about the first member, and returns the kinds of the obstacles.
 func kindsOf(t *testing.T, all ...Standing) string {
@@ -102,6 +106,13 @@ func TestSpareCoversQuorumStateAndHistory(t *testing.T) {
 		"it is older":              {members{older, whole, trimmed, stuck}, ""},
 		"it is older, three fetch": {members{older, wiped, wiped, wiped}, "fetching"},
 
+		"it is older, and bridges wait":  {members{older, unsent, unsent, bridge}, "fetching"},
+		"it is older, and bridges go on": {members{older, unsent, sent, sent}, ""},
+
+		"it keeps its holdings back": {members{mute(true), wiped, wiped, wiped}, "fetching"},
+		"it does, and all is well":   {members{mute(true), whole, whole, whole}, ""},
+		"another keeps them back":    {members{whole, mute(false), whole, whole}, "quorum"},
+
 		"alone":                {members{whole}, "alone"},
 		"two":                  {members{sessions, whole}, ""},
 		"two, and one fetches": {members{whole, wiped}, "fetching"},
@@ -144,5 +155,15 @@ func TestStandingsCountADrainedMemberButNoUnresponsiveOne(t *testing.T) {
 	got := strings.Join(container.Map(all, func(s Standing) string { return s.Unready }), ";")
 	if want := ";does not answer;does not keep up;is not ready: joining"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestARemovedMemberIsNoSpareWhileItRuns(t *testing.T) {
+	var members []Standing
+	for number := range 4 {
+		members = append(members, silentStanding(number))
+		if answer := JudgeSpare(members, []int{7}); answer.Spare {
+			t.Errorf("with %d members left: %+v", len(members), answer)
+		}
 	}
 }
