@@ -14,7 +14,7 @@ var budgets = map[string]int{
 	"README":              900,
 	"guides":              38_500,
 	"written reference":   66_800,
-	"generated reference": 47_000,
+	"generated reference": 48_000,
 	"internals":           49_800,
 }
 

@@ -85,11 +85,14 @@ func (c *clients) judgeAgents() {
 	s.finishing.Wait()
 	h := s.Stop()
 	c.swarm = nil
-	// After a restore, only the consensus time keeps tokens rising.
+	h.Owned.SetBack = l.setBack
+
+	// After a restore, only the time keeps tokens rising.
 	floor := l.token
-	if slices.ContainsFunc(l.hosts, func(h *host) bool { return time.Duration(h.skew.Load()).Abs() > usualSkew }) {
+	if l.lostTimes && l.clocksApart() {
 		floor = 0
 	}
+
 	ops := slices.Concat(slices.Collect(maps.Values(h.Ops))...)
 	for _, op := range ops {
 		l.token = max(l.token, op.Token)

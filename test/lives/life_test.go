@@ -72,18 +72,20 @@ type life struct {
 	logins        atomic.Pointer[[]login] // nil: the cluster has no users yet
 
 	// Only the directing goroutine changes these fields, and only while no fault runs.
-	rng      *rand.Rand
-	hosts    []*host // all that there ever were
-	founding *addressbook.Book
-	list     *membership.List
-	level    uint64 // the cluster's machine level after the last storm
-	clients  *clients
-	retired  []*clients // earlier sets of clients
-	storms   []string
-	steward  *steward // nil: there is no trust.toml yet
-	tapped   bool     // followers begin with taps
-	taps     []*tap
-	token    uint64 // the highest token that the agents of earlier sets have got
+	rng       *rand.Rand
+	hosts     []*host // all that there ever were
+	founding  *addressbook.Book
+	list      *membership.List
+	level     uint64 // the cluster's machine level after the last storm
+	clients   *clients
+	retired   []*clients // earlier sets of clients
+	storms    []string
+	steward   *steward // nil: there is no trust.toml yet
+	tapped    bool     // followers begin with taps
+	taps      []*tap
+	setBack   bool   // the operator has set the time
+	lostTimes bool   // the cluster has gone back without knowing which time it had reached
+	token     uint64 // the highest token that the agents of earlier sets have got
 
 	mu      sync.Mutex
 	log     *os.File                 // guarded by mu

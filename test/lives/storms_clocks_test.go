@@ -36,6 +36,7 @@ func (l *life) reboot(ahead, off time.Duration) {
 
 // setTime is foxmq set-time.
 func (l *life) setTime() {
+	l.setBack = true
 	l.await("the time is set", readyWithin, func() error {
 		answer, err := l.administrator().request("POST /v1/time", nil)
 		l.logf("the time is set: %s", answer)
@@ -70,7 +71,7 @@ func (s *storm) wrongClocks() {
 	case 0:
 		s.bootWith(-by)
 	case 1:
-		s.bootWith(by)
+		s.bootWith(min(by, 7*24*time.Hour)) // it looks like an outage, which must leave the history
 	default:
 		s.correctClocks(pick(s.rng, by, -by))
 		s.setTime()
@@ -81,6 +82,11 @@ func (s *storm) wrongClocks() {
 	s.running.Wait()
 	s.correctClocks(0)
 	s.awaitReady()
+	if s.rng.IntN(3) == 0 { // while the time may still be ahead
+		s.restoreBackup()
+		s.clients = s.startClients()
+	}
+
 	s.setTime()
 	s.awaitTrueTime()
 	s.count(correctedClocks)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
@@ -82,6 +83,7 @@ func (s *storm) restoreCopies() {
 	followers := s.drawFollowers()
 	s.kill(slices.Concat(hosts, followers)...)
 	s.clients.stop()
+	s.lostTimes = true
 	for _, h := range copied {
 		h.rollBack()
 	}
@@ -146,8 +148,10 @@ func (s *storm) restoreBackup() {
 	followers := s.drawFollowers()
 	s.kill(slices.Concat(hosts, followers)...)
 	s.clients.stop()
+	newDisks := s.rng.IntN(3) > 0
+	s.lostTimes = s.lostTimes || newDisks || s.level < level.RestorePoints
 	for _, h := range hosts {
-		if s.rng.IntN(2) == 0 {
+		if newDisks && s.rng.IntN(2) == 0 {
 			h.wipe()
 		}
 		h.restore(file)
@@ -189,6 +193,7 @@ func (s *storm) blackout() {
 	s.awaitWrite()
 	s.logf("blackout of %v", all)
 	defer s.rewind()()
+	s.lostTimes = true
 	s.losePower(s.rng, all...)
 	s.clients.stop()
 	s.restartAll(hosts, followers, 0) // all must be back within 10 s, or nothing is promised

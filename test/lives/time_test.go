@@ -416,7 +416,8 @@ func TestATimeOfDayOutlastsOutagesButNoRestore(t *testing.T) {
 func TestAStepDoesNotAgeABridgesBacklog(t *testing.T) {
 	runWithClocks(t, -8*time.Hour, func(l *life) {
 		const file = "[[bridge]]\nname = 'b'\nout = [{ filter = 'log', max-age = '10m' }]\nwebhook = { url = 'http://%s' }\n"
-		l.configureBridges(fmt.Sprintf(file, webhookAddr))
+		_, err := l.administrator().request("PUT /v1/bridges/config", map[string]any{"toml": fmt.Sprintf(file, webhookAddr)})
+		l.check(err)
 		l.write("before")
 		l.setClocks(0, l.nodes()...)
 		l.awaitTrueTime()

@@ -34,6 +34,8 @@ type Ownership struct {
 	Log      []Change // in the order of arrival, so with repetitions
 	Left     []string // the topics with owned values in the latest snapshot after the owners had finished
 	Complete bool     // such a snapshot had none
+
+	SetBack bool // an operator may have set the time back
 }
 
 // Value is a retained message that an owner has sent.
@@ -140,17 +142,23 @@ func (h *History) checkDeletion(log changes, written, deleted int) {
 		h.faultf("a newer value is deleted: %v at %v", value, deletion)
 	case v.Until == untilTime:
 		h.Counts[endedDurations]++
-		early = deletion.Time.Sub(value.Time) < v.Duration
+		early = deletion.Time.Sub(value.Time) < v.Duration && !h.wasSetBack(log[written:deleted+1])
 	case v.endsWithConnection():
 		h.Counts[endedConnections]++
 		early = slices.ContainsFunc(log[deleted:], func(c Change) bool { return h.connectionOf(c) == v.Connection })
 	default:
 		h.Counts[endedSessions]++
-		early = h.sessionLasts(log[:deleted], v, deletion)
+		early = h.sessionLasts(log[:deleted], v, deletion) && !h.wasSetBack(log[:deleted+1])
 	}
 	if early {
 		h.faultf("deleted before its end: %v at %v: %+v", value, deletion, *v)
 	}
+}
+
+// wasSetBack reports whether an operator has set the time back between some messages, so that their
+// times do not show how much has passed.
+func (h *History) wasSetBack(log changes) bool {
+	return h.Owned.SetBack && !slices.IsSortedFunc(log, func(a, b Change) int { return a.Time.Compare(b.Time) })
 }
 
 // connectionOf returns the connection that has sent a value or will, or "" for a deletion.
