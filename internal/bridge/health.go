@@ -32,6 +32,7 @@ type remoteHealth struct {
 	largest          int               // the size of the largest delivered record
 	keys             map[uint64]bool   // hashes of the keys of delivered records
 
+	connected   time.Time     // when the present connection was made
 	lastOutage  time.Time     // when a probe last failed
 	lastFailure time.Time     // when the connection last failed
 	unstable    bool          // two failures came within recentPeriod; prefer keys that have had a delivery

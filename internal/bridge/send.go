@@ -25,8 +25,9 @@ func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error 
 		return err
 	}
 	o.health.setProof(noProof)
+	o.health.connected = time.Now()
 
-	for connected := time.Now(); await(ctx, o.leased); {
+	for await(ctx, o.leased) {
 		s := o.state()
 		if s.Paused {
 			return errPaused
@@ -57,7 +58,7 @@ func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error 
 		} else if err := o.sendGuarded(finishing, conn, batch); err != nil {
 			return err
 		}
-		stable := time.Since(connected) > stableAfter
+		stable := time.Since(o.health.connected) > stableAfter
 		if stable || len(batch) > 0 {
 			o.redial.Reset()
 		}

@@ -42,7 +42,13 @@ func (o *owner) dueSuspects(now time.Time) []*connector.Record {
 	if batch := o.window.takeSuspects(o.batchSize, witnessed); batch != nil {
 		return batch
 	}
-	return o.window.takeSuspects(1, func(l *lane) bool { return !l.suspicion.denied && !now.Before(l.due) })
+
+	// Without a witness, a trial has no end. If it broke each connection at once, nothing would come in.
+	receiverFirst := len(o.plan.In) > 0 && now.Sub(o.health.connected) < stableAfter
+	return o.window.takeSuspects(1, func(l *lane) bool {
+		s := &l.suspicion
+		return !s.denied && !now.Before(l.due) && !(s.onTrial && receiverFirst)
+	})
 }
 
 func (l *lane) hasLastAttempt() bool { return l.suspicion.urgent && l.suspicion.strikes == maxStrikes }

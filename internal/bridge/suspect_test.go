@@ -63,3 +63,31 @@ func TestFullWindowBlocksOnlyIfItsRecordsWait(t *testing.T) {
 		}
 	}
 }
+
+func TestASuspectOnTrialLeavesANewConnectionTimeToReceive(t *testing.T) {
+	for rules, waits := range map[string]bool{`in = [{ from = "a" }]`: true, `out = [{ filter = "a" }]`: false} {
+		config := `bridge = [{ name = "b", ` + rules + `, redis.server = "localhost" }]`
+		state := &bridges.Bridge{BridgeSpec: command.BridgeSpec{Name: "b", Config: config}}
+		if !waits {
+			state.Sends = true
+			state.Filters = []string{"a"}
+		}
+		b := &Bridges{cfg: Config{Log: zap.NewNop()}}
+		now := time.Now()
+		o := b.newRunner(state).newOwner(state, now)
+
+		r := &connector.Record{Target: "a"}
+		o.window.add(0, []*connector.Record{r}, 1)
+		o.window.take(now, 1)
+		o.window.suspicionOf(r).onTrial = true
+		o.window.complete(now, []error{io.EOF})
+
+		now = now.Add(time.Hour)
+		o.health.connected = now
+		if held := len(o.nextBatch(now)) == 0; held != waits {
+			t.Errorf("with %s, the suspect waits: %t", rules, held)
+		} else if held && len(o.nextBatch(now.Add(stableAfter))) == 0 {
+			t.Error("the suspect is not tried on a stable connection")
+		}
+	}
+}
