@@ -27,6 +27,7 @@ const noteInterval = time.Second
 type streamNote struct {
 	First  sample `json:"first,omitzero"`  // the stream's oldest entry when the bridge first saw it
 	Latest sample `json:"latest,omitzero"` // the entry that was read last, or up to noteInterval before
+	Gone   bool   `json:"gone,omitzero"`   // the stream does not exist, and that has been reported
 
 	// The cluster imports only rising offsets. So the offset of an entry is its ID, with this added
 	// to the milliseconds. It is 0 until an ID has been too low.
@@ -92,8 +93,9 @@ func (s *streamCursor) offsetOf(id connector.Offset) (connector.Offset, error) {
 	return offset, nil
 }
 
-// streamState is what Redis has of a stream and its samples. All is zero if there is no such stream.
+// streamState is what Redis has of a stream and its samples.
 type streamState struct {
+	missing               bool
 	info                  redis.XInfoStream
 	oldest, first, latest sample
 }
@@ -101,25 +103,26 @@ type streamState struct {
 // state looks a stream up. It returns nil if Redis does not tell.
 func (st *streams) state(ctx context.Context, s *streamCursor) *streamState {
 	pipe := st.client.Pipeline()
-	info := pipe.XInfoStream(ctx, s.name)
 	lookUp := func(from, to string) *redis.Cmd { return pipe.Do(ctx, "XRANGE", s.name, from, to, "COUNT", 1) }
+
+	// In this order, the later answers explain an entry that is deleted meanwhile.
 	entries := []*redis.Cmd{
-		lookUp("-", "+"),
 		lookUp(entryID(s.First.ID), entryID(s.First.ID)),
 		lookUp(entryID(s.Latest.ID), entryID(s.Latest.ID)),
+		lookUp("-", "+"),
 	}
+	info := pipe.XInfoStream(ctx, s.name)
 	_, _ = pipe.Exec(ctx) // errors are read from each command below
 
-	var state streamState
 	if redis.HasErrorPrefix(info.Err(), "no such key") {
-		return &state
+		return &streamState{missing: true}
 	}
 	if info.Err() != nil { // the user may not be allowed to run XINFO; any other error will also hit the next read
 		return nil
 	}
 
-	state.info = *info.Val()
-	for i, to := range []*sample{&state.oldest, &state.first, &state.latest} {
+	state := streamState{info: *info.Val()}
+	for i, to := range []*sample{&state.first, &state.latest, &state.oldest} {
 		found, err := entries[i].Slice()
 		if err != nil { // without XRANGE, only a lower last ID shows a rollback
 			return &streamState{info: state.info, first: s.First, latest: s.Latest}
@@ -150,6 +153,16 @@ func differs(wanted, found sample) bool {
 // checkRollback moves the cursor of a stream that has gone back, and reports whether it has done so.
 // It never returns to an entry that may have been imported.
 func (st *streams) checkRollback(s *streamCursor, state *streamState) bool {
+	// The cursor stays, since a Redis that has started empty may yet get its backup.
+	wasGone := s.Gone
+	s.Gone = state.missing && s.begun
+	if s.Gone && !wasGone {
+		st.bridge.ReportRollback("stream " + s.name)
+	}
+	if s.Gone {
+		return false
+	}
+
 	end, _ := parseID(state.info.LastGeneratedID)
 	wentBack := s.begun && below(end, s.last) || differs(s.Latest, state.latest) || state.lacks(s.Latest, state.latest)
 	if !wentBack {
@@ -159,8 +172,10 @@ func (st *streams) checkRollback(s *streamCursor, state *streamState) bool {
 		return false
 	}
 
-	switch anew := differs(s.First, state.first) || state.lacks(s.First, state.first) || below(end, s.First.ID); {
-	case anew:
+	anew := differs(s.First, state.first) || state.lacks(s.First, state.first) || below(end, s.First.ID)
+	unknown := s.First == sample{} // the user may not run XRANGE
+	switch {
+	case anew, wasGone && unknown:
 		s.last = connector.Offset{}
 		s.First = state.oldest
 	case differs(s.Latest, state.latest):
@@ -173,7 +188,9 @@ func (st *streams) checkRollback(s *streamCursor, state *streamState) bool {
 	s.At = s.stored
 	s.From = s.last
 	s.count = -1
-	st.bridge.ReportRollback("stream " + s.name)
+	if !wasGone || s.last != (connector.Offset{}) {
+		st.bridge.ReportRollback("stream " + s.name)
+	}
 	return true
 }
 
