@@ -26,6 +26,7 @@ type confirmed struct {
 	Last   connector.RecordID `json:"last"`
 	Target []byte             `json:"target,omitempty"` // empty if it is unknown or too long
 	Rules  string             `json:"rules"`            // the Bridge.RulesHash under which it was sent
+	Time   int64              `json:"time,omitzero"`    // its consensus time, in Unix seconds
 
 	// Indexes that the store need not have: those before First, or else those last reported as lost.
 	ExemptFirst uint64 `json:"exemptFirst,omitzero"`
@@ -47,6 +48,7 @@ func (c *confirmed) add(r *connector.Record, position connector.RecordID, rules 
 
 	c.Last = r.ID
 	c.Rules = rules
+	c.Time = max(r.Time.Unix(), 0)
 	c.Target = nil
 	if len(r.Target) <= maxConfirmedTarget {
 		c.Target = []byte(r.Target)

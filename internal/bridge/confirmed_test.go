@@ -1,13 +1,18 @@
 package bridge
 
 import (
+	"context"
 	"encoding/json"
 	"reflect"
 	"testing"
+	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/replica/bridges"
+	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -44,5 +49,41 @@ func TestOnlyASkipEndsARewindEarly(t *testing.T) {
 	lost = w.follow(&bridges.Bridge{Position: 120, Lost: 20})
 	if lost != (history.Range{First: 50, Last: 90}) || w.rewoundTo() != 0 {
 		t.Errorf("after a skip the rewind is at %d, and has lost %v", w.rewoundTo(), lost)
+	}
+}
+
+// trimmedRemote has deleted some records, and still has one.
+type trimmedRemote struct {
+	connector.Conn
+	newest connector.RecordID
+}
+
+func (r trimmedRemote) Newest(context.Context, string, func(connector.RecordID) bool) (connector.RecordID, error) {
+	return r.newest, connector.ErrUndecided
+}
+
+func TestKafkasRetentionIsNoProblemOfAnIdleBridge(t *testing.T) {
+	const config = `bridge = [{ name = "b", out = [{ filter = "a", to = "a" }], kafka.brokers = ["localhost"] }]`
+	spec := command.BridgeSpec{Name: "b", Sends: true, Filters: []string{"a"}, Config: config}
+	for _, c := range []struct {
+		idle    time.Duration
+		newest  uint64
+		problem bool
+	}{{time.Minute, 3, true}, {time.Minute, 7, false}, {7 * 24 * time.Hour, 3, false}} {
+		b := &Bridges{cfg: Config{Log: zap.NewNop()}}
+		state := &bridges.Bridge{BridgeSpec: spec}
+		o := b.newRunner(state).newOwner(state, time.Now())
+		o.committed = targetPositions{}
+		last := &connector.Record{ID: connector.RecordID{Index: 7}, Target: "a", Time: time.Now().Add(-c.idle)}
+		o.confirmations.value.add(last, last.ID, o.rules)
+
+		remote := trimmedRemote{newest: connector.RecordID{Index: c.newest}}
+		err := o.inspect(t.Context(), remote, &rewind{end: 9, inspected: map[string]bool{}}, "a")
+		if err != nil || !o.committed.has(last) {
+			t.Errorf("%+v: the last record would be sent again (%v)", c, err)
+		}
+		if problem := o.partial.summary(""); (problem != "") != c.problem {
+			t.Errorf("%+v: the problem is %q", c, problem)
+		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/bridges"
 	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A remote system with Traits.Commits may return from a snapshot, with an older position than it has
@@ -69,9 +71,34 @@ func (o *owner) synchronize(ctx context.Context, conn connector.Conn) error {
 		if err := o.rewindIfBehind(ctx, conn, present); err != nil {
 			return err
 		}
+		o.confirmFound(present.Position)
 	}
 	o.resume(present.Position)
 	return nil
+}
+
+// confirmFound raises confirmed to the positions of a new connection. They are ahead of it if the
+// answer to a commit was lost, or its owner has died. The window passes these records without a Send.
+func (o *owner) confirmFound(position connector.RecordID) {
+	confirm := func(id, through connector.RecordID) {
+		if r, _ := o.recordAt(id); r != nil {
+			o.confirmations.update(func(c *confirmed) { c.add(r, through, o.rules) })
+		}
+	}
+
+	confirm(position, position)
+	for _, id := range o.committed {
+		confirm(id, connector.RecordID{})
+	}
+}
+
+// recordAt returns the record that the bridge makes of an ID in this node's history, or nil.
+func (o *owner) recordAt(id connector.RecordID) (*connector.Record, error) {
+	e, err := o.cfg.History.Entry(id.Index)
+	if err != nil {
+		return nil, err
+	}
+	return container.Find(o.appendRecords(nil, id.Index, e), func(r *connector.Record) bool { return r.ID == id }), nil
 }
 
 // rewindIfBehind compares what the remote system has now with what it has confirmed.
@@ -183,11 +210,10 @@ func (o *owner) inspect(ctx context.Context, conn connector.Conn, rw *rewind, ta
 
 	newest, err := inspector.Newest(ctx, target, func(id connector.RecordID) bool { return o.mayHaveSent(id, target) })
 	if errors.Is(err, connector.ErrUndecided) {
-		// Sending them again could break the promise of exactly once.
-		newest = connector.RecordID{Index: rw.end - 1, Number: math.MaxUint32}
-		if o.showLoss(target, errUndecided) {
-			o.log.Warn("cannot tell what the remote system has lost; sending nothing again",
-				zap.String("part", printable(target)))
+		if before(newest, o.confirmations.get().Last) {
+			// Sending them again could break the promise of exactly once.
+			newest = connector.RecordID{Index: rw.end - 1, Number: math.MaxUint32}
+			o.reportUndecided(target)
 		}
 	} else if err != nil {
 		return fmt.Errorf("look for the last message in %.80q: %w", target, err)
@@ -203,17 +229,27 @@ func (o *owner) inspect(ctx context.Context, conn connector.Conn, rw *rewind, ta
 	return nil
 }
 
+// positionLife is the shortest default of Kafka's offsets.retention.minutes. It is a week since Kafka 2.0.
+const positionLife = 24 * time.Hour
+
+// reportUndecided reports a target that may have lost records. Kafka deletes the position and the
+// records of an idle bridge in the ordinary course, so that is no problem of the bridge.
+func (o *owner) reportUndecided(target string) {
+	idle := time.Since(time.Unix(o.confirmations.get().Time, 0))
+	if o.plan.Kafka != nil && idle > positionLife || o.showLoss(target, errUndecided) {
+		o.log.Warn("cannot tell what the remote system has lost; sending nothing again",
+			zap.String("part", printable(target)))
+	}
+}
+
 // mayHaveSent reports whether a record in a target may be from this bridge, and not from another one
 // of the cluster.
 func (o *owner) mayHaveSent(id connector.RecordID, target string) bool {
-	e, err := o.cfg.History.Entry(id.Index)
+	r, err := o.recordAt(id)
 	if err != nil {
 		return !errors.Is(err, history.ErrNotYet)
 	}
-
-	return slices.ContainsFunc(o.appendRecords(nil, id.Index, e), func(r *connector.Record) bool {
-		return r.ID == id && r.Target == target
-	})
+	return r != nil && r.Target == target
 }
 
 // noteCommit records the outcomes of a Send. It must be called before the window finishes the
@@ -257,6 +293,7 @@ func (o *owner) endRewindIfDone() {
 			c.Last = present.Last
 			c.Target = present.Target
 			c.Rules = present.Rules
+			c.Time = present.Time
 		}
 	})
 }

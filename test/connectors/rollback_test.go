@@ -100,6 +100,43 @@ func TestRedisStreamFromASnapshotIsNotReadTwice(t *testing.T) {
 	})
 }
 
+func TestRedisStreamThatReturnsIsNotReadTwice(t *testing.T) {
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
+		b.from("in")
+		told := b.listen()
+		addEntries(s, 1, "a", "b")
+		b.receive()
+		b.expect("a", "b")
+
+		s.Do("RENAME", "in", "backup")
+		told.await("rollbacks", "1 stream in")
+		s.Do("RENAME", "backup", "in")
+		addEntries(s, 3, "c")
+		b.expectRising("a", "b", "c")
+		equal(t, told.rollbacks.Load(), 1)
+	})
+}
+
+func TestRedisNeedsNoMoreRightsThanBefore(t *testing.T) {
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
+		redisLogin(s, b, "allkeys", "-@all", "+ping", "+hset", "+hget", "+hgetall",
+			"+watch", "+unwatch", "+multi", "+exec", "+xlen", "+xadd", "+xread", "+xinfo")
+		b.from("in")
+		told := b.listen()
+		addEntries(s, 100, "a", "b")
+		conn, _ := b.receive()
+		b.expect("a", "b")
+		equal(t, send(t, conn, record(1)), nil)
+		equal(t, s.Payloads("out"), []string{"1"})
+		told.none()
+
+		s.Do("DEL", "in")
+		told.await("rollbacks", "1 stream in")
+		addEntries(s, 1, "c", "d")
+		b.expectRising("a", "b", "c", "d")
+	})
+}
+
 func TestRedisEntriesThatAreDeletedAfterReadingAreNoLoss(t *testing.T) {
 	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
 		b.from("in")
@@ -157,6 +194,44 @@ func TestKafkaRefusesToCommitWithoutItsPosition(t *testing.T) {
 		kit.Must(t, s.Cluster.DeleteTopic("out"))
 		_, err := trySend(t, conn, batch[2])
 		fails(t, err, "no longer has the position")
+	})
+}
+
+func TestKafkaGoesOnWhileTheTopicOfItsPositionIsForbidden(t *testing.T) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
+		conn, batch := b.dial(), records(1, 3)
+		batch[2].Target = "other"
+		send(t, conn, batch[0])
+		send(t, conn, batch[1])
+
+		keys := []kmsg.Key{kmsg.Metadata, kmsg.OffsetFetch}
+		s.Cluster.Fault(kfake.Fault{Keys: keys, Topic: "out", Err: kerr.TopicAuthorizationFailed, Count: -1})
+		equal(t, send(t, conn, batch[2]), nil)
+
+		_, err := conn.(connector.Inspector).Newest(kit.Context(t), "out", anyRecord)
+		equal(t, err, connector.ErrUndecided)
+	})
+}
+
+func anyRecord(connector.RecordID) bool { return true }
+
+// Retention has taken the newest record, and an older one is left in another partition.
+func TestKafkaDoesNotMistakeAnOlderRecordForTheNewest(t *testing.T) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
+		kit.Must(t, s.Cluster.CreateTopic("out", 2, nil))
+		producer := s.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for partition, r := range records(1, 2) {
+			k := &kgo.Record{Topic: "out", Partition: int32(partition)}
+			r.Headers(b.Cluster, func(name, value string) {
+				k.Headers = append(k.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+			})
+			kit.Must(t, producer.ProduceSync(kit.Context(t), k).FirstErr())
+		}
+		kit.Must(t, s.Cluster.DeleteRecords("out", 1, 1))
+
+		newest, err := b.dial().(connector.Inspector).Newest(kit.Context(t), "out", anyRecord)
+		equal(t, newest, record(1).ID)
+		equal(t, err, connector.ErrUndecided)
 	})
 }
 

@@ -226,7 +226,7 @@ type PartialCommitter interface {
 // Before the bridge sends anything again to a target, it asks what that still has.
 type Inspector interface {
 	// Newest returns the ID of the target's newest record from this cluster that `own` accepts, or
-	// zero if there is none. The error is ErrUndecided if the target does not show that.
+	// zero if there is none. The error is ErrUndecided if the target may have had a newer one.
 	Newest(ctx context.Context, target string, own func(RecordID) bool) (RecordID, error)
 }
 

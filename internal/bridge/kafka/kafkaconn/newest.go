@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -25,17 +26,31 @@ import (
 var searchDepths = []int64{16, 1000, 20_000}
 
 // Newest implements connector.Inspector.
-func (c *conn) Newest(
+func (c *conn) Newest(ctx context.Context, name string, own func(connector.RecordID) bool) (connector.RecordID, error) {
+	newest, err := c.searchTopic(ctx, name, own)
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed): // Kafka hides the position in such a topic too
+		return newest, connector.ErrUndecided
+	case errors.Is(err, kerr.InvalidTopicException):
+		return newest, nil
+	}
+	return newest, err
+}
+
+func (c *conn) searchTopic(
 	ctx context.Context, name string, own func(connector.RecordID) bool,
 ) (newest connector.RecordID, _ error) {
 	var t *kmsg.MetadataResponseTopic
 	var starts, ends map[int32]int64
 	err := c.withTimeout(ctx, func(ctx context.Context) error {
 		topics, err := describe(ctx, c.client, slices.Values([]string{name}))
-		if err != nil || len(topics) == 0 || topics[0].ErrorCode != 0 { // a missing topic has no records
-			return err
+		if err != nil || len(topics) == 0 || topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			return err // a missing topic has no records
 		}
 		t = &topics[0]
+		if t.ErrorCode != 0 {
+			return fmt.Errorf("topic %s: %w", name, kerr.ErrorForCode(t.ErrorCode))
+		}
 
 		numbers := container.Map(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) int32 { return p.Partition })
 		if starts, err = listOffsets(ctx, c.client, name, earliest, numbers...); err != nil {
@@ -48,22 +63,22 @@ func (c *conn) Newest(
 		return newest, err
 	}
 
-	trimmed := false
+	var none connector.RecordID
+	var undecided error
 	for _, p := range t.Partitions {
 		id, err := c.newestIn(ctx, t, &p, starts[p.Partition], ends[p.Partition], own)
-		if err != nil {
-			return connector.RecordID{}, err
+		trimmed := err == nil && id == none && c.committed == none && starts[p.Partition] > 0
+		if trimmed || errors.Is(err, connector.ErrUndecided) {
+			undecided = connector.ErrUndecided
+		} else if err != nil {
+			return none, err
 		}
+
 		if cmp.Or(cmp.Compare(id.Index, newest.Index), cmp.Compare(id.Number, newest.Number)) > 0 {
 			newest = id
 		}
-		trimmed = trimmed || starts[p.Partition] > 0
 	}
-
-	if none := (connector.RecordID{}); newest == none && c.committed == none && trimmed {
-		return none, connector.ErrUndecided
-	}
-	return newest, nil
+	return newest, undecided
 }
 
 // newestIn searches a partition whose offsets begin at start and end before end.

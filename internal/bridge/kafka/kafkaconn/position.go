@@ -97,6 +97,9 @@ func (c *conn) checkPosition(ctx context.Context) error {
 			serial = p.Offset
 		}
 	}
+	if code == kerr.TopicAuthorizationFailed.Code { // other topics continue meanwhile
+		return nil
+	}
 	gone := code == kerr.GroupIDNotFound.Code || code == kerr.UnknownTopicOrPartition.Code
 	if code != 0 && !gone {
 		return kerr.ErrorForCode(code)
