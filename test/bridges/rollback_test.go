@@ -3,9 +3,13 @@
 package bridges_test
 
 import (
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -14,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
@@ -80,6 +85,30 @@ func TestRedisFromASnapshotGetsWhatItLacks(t *testing.T) {
 	if b := s.awaitPosition(); b.Lost != nil {
 		t.Errorf("the bridge reports the loss of %+v", *b.Lost)
 	}
+}
+
+func TestRedisGetsAgainWhatItHadCommittedWithoutAnAnswer(t *testing.T) {
+	t.Parallel()
+	redis := remotes.Redis(t)
+	orders := func() []string { return redis.Payloads("orders") }
+	s := start(t, 1, "--keep-stream", "1h")
+	s.apply(rollbackConfig+"redis.server = %q", redis.Addr)
+	s.say("out/orders", "1")
+	awaitPayloads(t, orders, "1")
+	s.awaitPosition()
+	redis.Do("SAVE")
+
+	// The connection breaks while the answer is on its way.
+	redis.Slow(300 * time.Millisecond)
+	s.say("out/orders", "2")
+	kit.Await(t, "the commit", func() bool { return len(orders()) == 2 })
+	redis.Stop()
+
+	redis.Slow(0)
+	redis.Start()
+	s.awaitPosition()
+	redis.Crash()
+	awaitPayloads(t, orders, "1", "2")
 }
 
 func TestWhatRedisHasLostAndTheHistoryLacksIsReported(t *testing.T) {
@@ -149,4 +178,45 @@ func TestKafkaGetsAgainOnlyWhatItLacks(t *testing.T) {
 	// All is gone, and no new message comes.
 	kafka = first.Replace(func(*remotes.KafkaServer) {})
 	awaitPayloads(t, orders, "1", "2", "3", "4")
+}
+
+func TestARestoreOfTheOtherClusterIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	edge, hub := start(t, 1), start(t, 1)
+	atHub := func(args ...string) {
+		cmd := exec.CommandContext(kit.Context(t), cluster.Binary(t), args...)
+		cmd.Env = append(os.Environ(), "FOXMQ_ADMIN_ADDR="+hub.Nodes[0].Admin, "FOXMQ_DATA_DIR="+hub.DataDir(0),
+			"FOXMQ_SECRET_KEY_FILE="+filepath.Join(hub.Dir(), "key_0.pem"))
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("foxmq %v: %v\n%s", args, err, out)
+		}
+	}
+	reportsAfter := func(payload string) int {
+		up := hub.listen(payload)
+		edge.say("out/"+payload, payload)
+		hub.expect(up, payload, payload)
+		return strings.Count(edge.Nodes[0].Said(), "remote system went back in time")
+	}
+
+	edge.apply(rollbackConfig+"mqtt.url = %q", hub.Nodes[0].MQTT)
+	reportsAfter("kept")
+	file := filepath.Join(t.TempDir(), "backup")
+	atHub("backup", file)
+	if n := reportsAfter("lost"); n != 0 {
+		t.Fatalf("%d reports before the restore", n)
+	}
+
+	hub.Stop(0)
+	atHub("restore", file, hub.Dir())
+	hub.Restart(0)
+	hub.WaitReady(0)
+	reportsAfter("next") // an idle bridge does not connect
+	edge.await("b", "the report", func(b *bridge.Bridge) bool { return strings.Contains(b.SessionLoss, "went back") })
+
+	hub.Stop(0)
+	hub.Restart(0)
+	hub.WaitReady(0)
+	if n := reportsAfter("later"); n != 1 {
+		t.Errorf("%d reports after the next connection, want 1", n)
+	}
 }
