@@ -41,8 +41,8 @@ type Delivery struct {
 
 	// Again is true if the message may have been handled before, by this program or another one. To
 	// handle each message exactly once, store the Place of the last handled message together with
-	// its result, and skip messages up to that Time and Number. Do not compare the Index, which a
-	// restored cluster uses again. Neither store nor skip the zero Place.
+	// its result, and skip a message unless it is later by Time, or by Index and Number. A restored
+	// cluster uses indexes again, and foxmq set-time lowers the time. Neither store nor skip the zero Place.
 	Again bool
 
 	// Sender names the publisher, if the subscription has the option WithSender and the cluster has

@@ -41,7 +41,7 @@ func (s *Server) readTime() (t timeState, _ error) {
 	err := s.cfg.Host.Do(func(m *replica.Machine) {
 		t.now = m.ConsensusTime()
 		t.shift = m.ConsensusTime() - m.Time()
-		t.waits = m.Corrections().Asked() || m.Corrections().Pending()
+		t.waits = m.Corrections().Asked() != 0 || m.Corrections().Pending()
 	})
 	return t, err
 }

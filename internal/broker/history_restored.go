@@ -62,33 +62,45 @@ func followRestore(store *history.Store, from *command.Start, seen string) error
 	return nil
 }
 
-// restoreBefore returns the last restore, if that has undone a position. Otherwise its index is 0.
+// restoreBefore returns the last restore if that has undone a position, and times do not show where
+// the new messages begin. Otherwise its index is 0.
 func (c *client) restoreBefore(read uint64, seen time.Time) (none command.Restored, _ error) {
-	b := c.broker
 	var restored command.Restored
 	if err := c.withState(func(m *replica.Machine) { restored = m.Corrections().LastRestore().Restored }); err != nil {
 		return none, err
 	}
 
-	if restored.Index == 0 || read <= restored.Index || isOfStream(b.config.History, read, seen) {
+	store := c.broker.config.History
+	byEarlierRestore := seen.UnixNano() < restored.Time
+	if restored.Index == 0 || read <= restored.Index || byEarlierRestore || isOfStream(store, read, seen) {
 		return none, nil
 	}
 
 	// The client may come from a node that is further.
 	ctx, cancel := context.WithTimeout(c.ctx, startCheckTimeout)
 	defer cancel()
-	if err := b.CatchUp(ctx); err != nil {
+	if err := c.broker.CatchUp(ctx); err != nil {
 		return none, errLagging
 	}
 
 	// Without the entry nobody can tell, and the client meets a gap or loses nothing.
-	_, err := b.config.History.Entry(read)
-	isUnknown := err != nil && read <= b.config.History.Last()
-	byEarlierRestore := seen.UnixNano() < restored.Time
-	if isUnknown || byEarlierRestore || isOfStream(b.config.History, read, seen) {
+	e, err := store.Entry(min(read, store.Last()))
+	if err != nil || isOfStream(store, read, seen) {
 		return none, nil
 	}
-	return restored, nil
+
+	// A client may have rounded its time up.
+	earlier := seen.Sub(orderTime(e.Time)) > time.Second
+	if earlier || wentBackAfter(store, restored.Index) {
+		return restored, nil
+	}
+	return none, nil
+}
+
+// wentBackAfter reports whether an operator has set the time back after an index.
+func wentBackAfter(store *history.Store, index uint64) bool {
+	steps := store.Corrections()
+	return steps.Last().Lead > steps.Event(index, 0)
 }
 
 // isOfStream reports whether the history has a transaction with that consensus time, at the index

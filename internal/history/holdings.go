@@ -94,7 +94,7 @@ func (s *Store) firstRecent() uint64 {
 		first = s.Within(size / 2)
 	}
 	if s.cfg.Age > 0 {
-		first = max(first, s.Before(s.cfg.Now()-int64(s.cfg.Age/2)))
+		first = max(first, s.youngerThan(s.cfg.Age/2))
 	}
 	return first
 }

@@ -68,17 +68,19 @@ func (s *Store) Within(bytes int64) uint64 {
 
 // Before returns the highest index at a segment boundary such that all earlier entries were ordered
 // before the given event time; see package corrections.
-func (s *Store) Before(time int64) uint64 {
-	steps := s.Corrections()
+func (s *Store) Before(time int64) uint64 { return s.before(time, s.Corrections().Event) }
+
+// before is Before for any scale on which times rise.
+func (s *Store) before(time int64, convert func(index uint64, consensus int64) int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	i := sort.Search(len(s.segments), func(i int) bool {
 		g := s.segments[i]
-		return g.empty() || steps.Event(g.last, g.until) >= time
+		return g.empty() || convert(g.last, g.until) >= time
 	})
 	switch {
-	case i < len(s.segments) && steps.Event(s.segments[i].first-1, s.segments[i].after) < time:
+	case i < len(s.segments) && convert(s.segments[i].first-1, s.segments[i].after) < time:
 		return s.segments[i].first
 	case i > 0:
 		return s.segments[i-1].last + 1

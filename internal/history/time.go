@@ -36,3 +36,10 @@ func (s *Store) followsLongPause(r *effect.Result) bool {
 	s.steady = r.SteadyTime()
 	return s.cfg.Age > 0 && !s.open.empty() && time.Duration(s.steady-previous) > s.cfg.Age/segmentsPerLimit
 }
+
+// youngerThan returns the highest index at a segment boundary such that all earlier entries are older.
+func (s *Store) youngerThan(age time.Duration) uint64 {
+	steps := s.Corrections()
+	steady := s.cfg.Now() - int64(age)
+	return s.before(steady, steps.Steady)
+}

@@ -67,7 +67,9 @@ func (n applierNode) Panicked(e *applier.PanicError) {
 // commands, and must see the new values when it does.
 func (n applierNode) Watch(m *replica.Machine, results []effect.Result) {
 	n.levels.setLevel(m.Level())
-	if n.cfg.Clock.Agreed(readingOf(m)) {
+	now := readingOf(m)
+	n.graph.SetLead(now.Lead)
+	if n.cfg.Clock.Agreed(now) {
 		n.wake()
 	}
 	n.watchMembers(m)

@@ -84,11 +84,16 @@ func (l *levels) run(ctx context.Context) error {
 		every = min(askEvery, max(askSoonest, l.node.cfg.RiseAfter/4))
 	}
 	for pause := time.Duration(0); l.askNow.Wait(ctx, pause); pause = l.pause(every) {
+		if l.skew.asked.Load() != 0 { // first, since a peer that hangs would delay it
+			l.node.reportClock()
+		}
 		if err := l.pollPeers(ctx); err != nil {
 			return err
 		}
 		l.skew.compare(l.clockOffsets(), l.node.quorum, l.node.cfg.Logger)
-		l.node.reportClock(l.clockOffsets())
+		if l.node.timeIsBehind(l.clockOffsets()) {
+			l.node.reportClock()
+		}
 		l.releaseExpired()
 		l.logProgress()
 		if next, ok := l.due(); ok {

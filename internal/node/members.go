@@ -62,7 +62,7 @@ func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
 		slices.ContainsFunc(n.lists, func(l *membership.List) bool { return l.Find(key) >= 0 })
 }
 
-// clusterTime returns what the consensus time would be if something were ordered now.
+// clusterTime returns what the steady time would be if something were ordered now.
 func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.SteadyAhead() }
 
 // whyOutside returns why this node cannot take part in consensus because of a change of members or

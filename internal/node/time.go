@@ -51,7 +51,8 @@ func (n *Node) announceRestore(m *replica.Machine) {
 	restored := &command.Restored{Index: index, Time: min(m.ConsensusTime(), command.MaxTime)}
 	_ = n.pool.TrySubmit(fair.Key{}, restored, effect.Token{})
 
-	// A step takes the time to where it had been, so that it ages nothing. A short one needs a margin.
+	// The cluster returns to the time that it had reached by a step, which ages nothing. The margin
+	// makes the step long enough to be taken.
 	if floor := n.cfg.Clock.Floor() - readingOf(m).Lead; floor > n.cfg.Clock.Time() {
 		report := &command.ReportClock{Time: min(floor+2*corrections.MinStep, command.MaxTime)}
 		_ = n.pool.TrySubmit(fair.Key{}, report, effect.Token{})
@@ -70,28 +71,32 @@ func (n *Node) watchCorrections(m *replica.Machine) {
 	}
 }
 
-// reportClock submits what the system's clock shows, if that may correct consensus time. The argument
-// says how far each member's clock is ahead of this node's, with nil for unknown.
-func (n *Node) reportClock(members []*time.Duration) {
+// reportClock submits what the system's clock shows.
+func (n *Node) reportClock() {
+	asked := n.levels.skew.asked.Load() // before the clock is read
 	wall := n.cfg.Clock.Wall()
-	if n.Level() < level.TimeSteps || !n.Quorum() || wall < 0 || wall > command.MaxTime {
-		return
+	if n.Level() >= level.TimeSteps && n.Quorum() && wall >= 0 && wall <= command.MaxTime {
+		report := &command.ReportClock{Time: wall, Answers: asked}
+		_ = n.pool.TrySubmit(fair.Key{}, report, effect.Token{}) // the next turn repeats it
 	}
+}
 
-	// This node's own clock may have been right all along. It then does not show that the cluster is behind.
-	earliest, latest := n.consensusTime()
-	ahead := wall - latest
+// timeIsBehind reports whether enough system clocks for a step are ahead of consensus time, including
+// this node's. A clock that is wrong alone must not keep an idle cluster busy. The argument says how far
+// each member's clock is ahead of this node's, with nil for unknown.
+func (n *Node) timeIsBehind(members []*time.Duration) bool {
+	// A node that has started with the right time sees no correction of its own clock. So once another
+	// member has reported one, it goes by the transactions alone.
+	earliest, now := n.consensusTime()
 	if n.levels.skew.proposed.Load() {
-		ahead = wall - earliest
+		now = earliest
 	}
 
-	// A clock that is wrong alone must not keep an idle cluster busy.
+	ahead := n.cfg.Clock.Wall() - now
 	others := container.Count(members, func(m *time.Duration) bool {
 		return m != nil && *m > time.Duration(corrections.MinStep-ahead)
 	})
-	if n.levels.skew.asked.Load() || ahead > corrections.MinStep && others >= n.ballots.Faults {
-		_ = n.pool.TrySubmit(fair.Key{}, &command.ReportClock{Time: wall}, effect.Token{}) // the next turn repeats it
-	}
+	return ahead > corrections.MinStep && 1+others >= corrections.Needed(n.list.Size())
 }
 
 // consensusTime estimates the present consensus time. The first result follows from the transactions
@@ -123,7 +128,9 @@ type clockSkew struct {
 	// How far this clock is ahead of the members' median; nil: too few clocks are known.
 	ahead atomic.Pointer[time.Duration]
 
-	asked, proposed atomic.Bool // see corrections.Table
+	// See corrections.Table.
+	asked    atomic.Int64
+	proposed atomic.Bool
 
 	off bool // the last log line said that the clock is wrong; only compare uses it
 }

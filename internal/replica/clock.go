@@ -78,7 +78,7 @@ func (m *Machine) noteRestore(c *command.Restored) effect.Outcome {
 }
 
 // Gaps returns the difference, in ns, between steady time and the times in Result, Retained,
-// Delivery and the views.
+// Delivery and the views. Unlike their own field Gaps, it does not include corrections.
 func (m *Machine) Gaps() int64 { return m.step.Gaps }
 
 // BanGaps returns the difference, in ns, between steady time and the time in BanEntry.

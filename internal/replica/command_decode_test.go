@@ -129,7 +129,7 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []command.Command{
 	},
 	keepNewest("ann"),
 	&command.ReleaseClaim{Name: "x"},
-	&command.ReportClock{Time: 1e18},
+	&command.ReportClock{Time: 1e18, Answers: 9},
 	&command.SetTime{},
 	&command.Restored{Index: 7, Time: 1e18},
 	&command.Publish{Connection: 1, Message: command.Message{Topic: "t"}, Instructions: &command.Instructions{

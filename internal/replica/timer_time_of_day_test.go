@@ -31,7 +31,7 @@ func (x *timed) stepBy(d time.Duration) {
 	x.do(&command.SetTime{})
 	clock := x.ConsensusTime() + int64(d)
 	for member := range 3 {
-		x.apply(member, &command.ReportClock{Time: clock})
+		x.apply(member, &command.ReportClock{Time: clock, Answers: x.Corrections().Asked()})
 		x.now = x.EventTime() + 1 // the nodes' clocks follow
 	}
 	x.do(&command.Tick{})

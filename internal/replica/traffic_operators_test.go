@@ -56,7 +56,8 @@ func (x *traffic) correctTime() {
 	if x.oneIn(2) {
 		x.administer(&command.SetTime{})
 	}
-	x.vote(&command.ReportClock{Time: x.ConsensusTime() + anyOf[int64](x, -5000, -30, 0, 30, 5000)*second})
+	clock := x.ConsensusTime() + anyOf[int64](x, -5000, -30, 0, 30, 5000)*second
+	x.vote(&command.ReportClock{Time: clock, Answers: x.Corrections().Asked()})
 
 	if x.oneIn(2) {
 		x.load()

@@ -373,6 +373,27 @@ func TestARestoreLowersNoTokenAndHidesNoMessage(t *testing.T) {
 	}
 }
 
+// Only a position that the restore has undone makes a reader begin there.
+func TestAnOldRestoreRepeatsNoMessage(t *testing.T) {
+	runCalm(t, clocksAhead(1, 0), func(l *life) {
+		l.restoreAll(l.takeBackup(), func(*host) bool { return false })
+		l.write("a")
+		rounded := l.write("b")
+		rounded.Time = rounded.Time.Truncate(time.Microsecond).Add(time.Microsecond)
+		l.write("c")
+		l.expectMessages("c", "log", after(rounded)...)
+
+		h := l.present()[0]
+		h.takeCopy()
+		undone := l.write("undone")
+		l.kill(h)
+		h.rollBack()
+		l.reboot(0, time.Second)
+		l.write("d")
+		l.expectMessages("d", "log", after(undone)...)
+	})
+}
+
 // setAlarm sets a timer for a time of day by the true clock, which the node's must show.
 func (l *life) setAlarm(at time.Time) {
 	properties := mqtt.UserProperties(nil).Add(mqtt.AtProperty, at.Format(time.RFC3339Nano))

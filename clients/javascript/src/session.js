@@ -127,7 +127,7 @@ class SessionSubscription extends Subscription {
   begin (messages, index) {
     if (index < this.index) this.begun = false // a restored cluster uses positions again
     const until = this.interruptedAt // later ones were delivered as they came
-    const missing = this.begun ? [] : messages.filter((message) => until === undefined || momentOf(message) <= until)
+    const missing = this.begun ? [] : messages.filter((message) => until === undefined || momentOf(message, until) <= until)
 
     super.begin(missing, index)
     this.interruptedAt = undefined
@@ -151,8 +151,10 @@ class SessionSubscription extends Subscription {
 
     // The snapshot adds the values that the session has not kept. They are in order only within their topic.
     const key = message.retain ? message.topic : ''
-    const isNew = momentOf(message) > (this.since.get(key) ?? this.interruptedAt)
-    if (isNew) this.since.set(key, momentOf(message))
+    const latest = this.since.get(key) ?? this.interruptedAt
+    const moment = momentOf(message, latest)
+    const isNew = moment > latest
+    if (isNew) this.since.set(key, moment)
     return isNew
   }
 

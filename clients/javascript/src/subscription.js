@@ -38,7 +38,7 @@ class Subscription extends Stream {
 
     // A restored cluster uses positions again, and may have passed the old one already.
     const restored = index < this.index
-    const unknown = messages.filter((message) => restored || !message.version || this.isNew(message) || momentOf(message) > this.newest)
+    const unknown = messages.filter((message) => restored || !message.version || this.isNew(message) || momentOf(message, this.newest) > this.newest)
     for (const message of unknown) {
       this.note(message)
       if (this.begun) this.receive(message)
@@ -61,7 +61,7 @@ class Subscription extends Stream {
 
   /** @param {Message} message */
   note (message) {
-    const moment = momentOf(message)
+    const moment = momentOf(message, this.newest)
     if (message.version && moment > this.newest) this.newest = moment
   }
 
@@ -96,11 +96,13 @@ class Subscription extends Stream {
 }
 
 /**
- * Returns a text that orders messages also across a restore, which uses positions again. Each index has its own time.
+ * Returns a text that orders messages also across a restore, which uses positions again. An operator may set the
+ * time back, so it counts as no earlier than that of the moment to compare with.
  * @param {Message} message
  */
-function momentOf ({ properties, number }) {
-  return `${properties['foxmq-time']} ${`${number}`.padStart(10, '0')}`
+function momentOf ({ properties, index, number }, other = '') {
+  const time = [properties['foxmq-time'], other.split(' ')[0]].sort()[1]
+  return `${time} ${`${index}`.padStart(20, '0')} ${`${number}`.padStart(10, '0')}`
 }
 
 module.exports = { Subscription, momentOf }

@@ -101,7 +101,7 @@ class SessionInbox(SubscriptionInbox):
         self._tell_gap()
         if not self._has_retained or position < self._position:  # a restored cluster uses positions again
             until = self._interrupted_at  # later ones were delivered as they came
-            super().begin([message for message in messages if not until or moment_of(message) <= until], position)
+            super().begin([message for message in messages if not until or moment_of(message, until) <= until], position)
         self._position = position
         self._interrupted_at = None
         self._since.clear()
@@ -124,9 +124,11 @@ class SessionInbox(SubscriptionInbox):
 
         # The snapshot adds the values that the session has not kept. They are in order only within their topic.
         key = message.topic if message.retain else ""
-        is_new = moment_of(message) > self._since.get(key, self._interrupted_at)
+        latest = self._since.get(key, self._interrupted_at)
+        moment = moment_of(message, latest)
+        is_new = moment > latest
         if is_new:
-            self._since[key] = moment_of(message)
+            self._since[key] = moment
         return is_new
 
     def _tell_gap(self) -> None:

@@ -17,9 +17,12 @@ GAP = Message("", b"")  # stands in the queue for the missing messages
 Moment = tuple[str, Position]
 
 
-def moment_of(message: Message) -> Moment:
-    """Return what orders messages also across a restore, which uses positions again. Times sort as text."""
-    return message.properties.get("foxmq-time", ""), message.position or (0, 0)
+def moment_of(message: Message, other: Moment = ("", (0, 0))) -> Moment:
+    """Return what orders messages also across a restore, which uses positions again. Times sort as text.
+
+    An operator may set the time back, so it counts as no earlier than that of the moment to compare with.
+    """
+    return max(message.properties.get("foxmq-time", ""), other[0]), message.position or (0, 0)
 
 
 class SubscriptionInbox(Inbox):
@@ -44,7 +47,7 @@ class SubscriptionInbox(Inbox):
             else:
                 self._add_gap()
             for message in messages:
-                if message.position is None or message.position > seen or moment_of(message) > newest:
+                if message.position is None or message.position > seen or moment_of(message, newest) > newest:
                     self._accept(message)
 
         self._position = position
@@ -64,7 +67,7 @@ class SubscriptionInbox(Inbox):
 
     def _accept(self, message: Message) -> None:
         if message.position:
-            self._newest = max(self._newest, moment_of(message))
+            self._newest = max(self._newest, moment_of(message, self._newest))
         self._position = max(self._position, message.position or self._position)
         if is_presence(message.topic):
             before = self._present.pop(message.topic, None)

@@ -56,7 +56,7 @@ func (c *Cluster) Claims(ctx context.Context, q *ClaimQuery) (ClaimList, error) 
 	return list, err
 }
 
-// showClaim subtracts the gaps from the consensus times of v, because SystemTime adds them.
+// showClaim subtracts the gaps from the steady times of v, because SystemTime adds them.
 func (c *Cluster) showClaim(v *claims.View, gaps int64) Claim {
 	if v.Token == 0 {
 		return Claim{

@@ -64,7 +64,7 @@ func (f *SessionFilter) matcher(m *replica.Machine, cutoff int64) func(*replica.
 	}
 }
 
-// cutoff returns the consensus time by which a client must have left to meet the filter now. It is
+// cutoff returns the steady time by which a client must have left to meet the filter now. It is
 // never after the last transaction, so a connection that ends later also ends after the cutoff.
 func (c *Cluster) cutoff(m *replica.Machine, f *SessionFilter) int64 {
 	idle := max(0, time.Since(c.cfg.State.SystemTime(m.Time()-m.Gaps())))
@@ -160,7 +160,7 @@ func (c *Cluster) Cutoff(f *SessionFilter) (cutoff time.Time, _ error) {
 }
 
 // EachDisconnected calls use for the sessions that meet the filter and have had no connection since
-// the cutoff, a consensus time, until it returns false. The function runs on the apply goroutine.
+// the cutoff, a steady time, until it returns false. The function runs on the apply goroutine.
 func (c *Cluster) EachDisconnected(
 	ctx context.Context, f *SessionFilter, cutoff time.Time, use func(replica.SessionView) bool,
 ) error {

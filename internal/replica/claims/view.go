@@ -18,7 +18,7 @@ type View struct {
 	Token          uint64 // 0 if the name is vacant
 	Index          uint64 // the index at which the client got the name
 	Since          int64  // the steady time of that index
-	VacantUntil    int64  // the consensus time at which the next client can get the name; 0 if it is held
+	VacantUntil    int64  // the steady time at which the next client can get the name; 0 if it is held
 	Lease          time.Duration
 	Waiting        int // the number of connections that wait for the name
 }

@@ -12,6 +12,9 @@ const MaxTime = 1<<62 - 1<<58
 // ReportClock says what a member's system clock shows. See package corrections.
 type ReportClock struct {
 	Time int64 // ns since 1970, at most MaxTime
+
+	// Answers is the steady time of the SetTime that the member had applied when it read its clock, or 0.
+	Answers int64
 }
 
 const kindReportClock = 114
@@ -28,12 +31,16 @@ func (*ReportClock) row() *row { return reportClockRow }
 
 // Append implements Command.
 func (c *ReportClock) Append(dst []byte) []byte {
-	return appendHead(dst, kindReportClock, uint64(c.Time))
+	dst = append(dst, kindReportClock)
+	return codec.AppendNumbers(dst, uint64(c.Time), uint64(c.Answers))
 }
 
 func (d *Decoder) reportClock() *ReportClock {
 	d.Require(level.TimeSteps)
-	return &ReportClock{Time: int64(d.AtMost(MaxTime))}
+	return &ReportClock{
+		Time:    int64(d.AtMost(MaxTime)),
+		Answers: int64(d.AtMost(MaxTime)),
+	}
 }
 
 // SetTime asks the members to report their clocks, and lets consensus time go back to them. It is an

@@ -24,6 +24,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/limit"
 	"github.com/foxmq/foxmq/internal/replica/record"
 	"github.com/foxmq/foxmq/internal/replica/step"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // All are in ns.
@@ -51,6 +52,8 @@ type report struct {
 	member int
 	clock  int64
 	at     int64
+
+	answers int64 // see ReportClock.Answers
 }
 
 // Restore is a point from which the stream has continued anew.
@@ -78,9 +81,12 @@ type Table struct {
 // New returns an empty table.
 func New(s *step.Step, host Host) Table { return Table{step: s, host: host} }
 
-// Ask opens an operator's request. Earlier reports do not count for it.
+// Needed returns how many members must report a clock that is ahead. One must be correct. And where
+// none may fail, one wrong clock must not outvote the others.
+func Needed(members event.Members) int { return max(members.Faulty()+1, min(int(members), 2)) }
+
+// Ask opens an operator's request.
 func (all *Table) Ask() effect.Outcome {
-	all.Forget()
 	all.askedAt = all.step.SteadyTime()
 	all.step.Changes.Touch(all)
 	return effect.Applied
@@ -93,41 +99,67 @@ func (all *Table) Report(member int, c *command.ReportClock) effect.Outcome {
 	all.step.Changes.Touch(all)
 
 	all.reports = slices.DeleteFunc(all.reports, func(r report) bool { return r.member == member || !all.counts(r.at) })
-	all.reports = append(all.reports, report{member: member, clock: c.Time, at: all.step.SteadyTime()})
+	all.reports = append(all.reports, report{member, c.Time, all.step.SteadyTime(), c.Answers})
 	slices.SortFunc(all.reports, func(a, b report) int { return cmp.Compare(a.member, b.member) })
 
-	members := all.host.Members()
-	if len(all.reports) <= members.Faulty() {
-		return effect.Applied
-	}
-
-	// A correct member is at least this far ahead. Of a supermajority, one is also at most this far.
-	ahead := all.differences()[members.Faulty()]
-	answered := all.Asked() && len(all.reports) >= members.Quorum()
-	fits := ahead <= command.MaxTime-all.step.EventTime()
-	if ahead > MinStep && fits || answered && ahead < -MinStep {
-		all.pending = ahead
-	}
+	back, answered := all.stepBack()
+	all.pending = cmp.Or(all.stepForward(), back)
 	if all.pending != 0 || answered {
 		all.Forget()
 	}
 	return effect.Applied
 }
 
-// counts reports whether something from that steady time still counts.
-func (all *Table) counts(at int64) bool { return all.step.SteadyTime()-at < lifetime }
-
-// differences returns how far the reported clocks are ahead of consensus time, the highest first.
-func (all *Table) differences() []int64 {
-	ahead := make([]int64, len(all.reports))
-	for i, r := range all.reports {
-		ahead[i] = all.aheadBy(r)
+// stepForward returns how far a correct member's clock is ahead at least, or 0 if that needs no step.
+func (all *Table) stepForward() int64 {
+	needed := Needed(all.host.Members())
+	if len(all.reports) < needed {
+		return 0
 	}
-	slices.Sort(ahead)
-	slices.Reverse(ahead)
+
+	ahead := highest(container.Map(all.reports, all.aheadBy), needed)
+	if ahead <= MinStep || ahead > command.MaxTime-all.step.EventTime() {
+		return 0
+	}
 	return ahead
 }
 
+// stepBack reports whether a supermajority has answered the operator. It then returns the step to a time
+// that lies between correct members' clocks, or 0 if that is no step back.
+func (all *Table) stepBack() (by int64, answered bool) {
+	if all.Asked() == 0 {
+		return 0, false
+	}
+
+	// A clock may have been read right after the request, however late its report is ordered.
+	since := all.step.SteadyTime() - all.askedAt
+	var answers []int64
+	for _, r := range all.reports {
+		if r.answers == all.askedAt {
+			answers = append(answers, r.clock+since-all.step.ConsensusTime())
+		}
+	}
+
+	members := all.host.Members()
+	if len(answers) < members.Quorum() {
+		return 0, false
+	}
+	if by = highest(answers, (len(answers)+1)/2); by >= -MinStep {
+		return 0, true
+	}
+	return by, true
+}
+
+// highest sorts the values, and returns the one of that rank, counted from 1.
+func highest(values []int64, rank int) int64 {
+	slices.Sort(values)
+	return values[len(values)-rank]
+}
+
+// counts reports whether something from that steady time still counts.
+func (all *Table) counts(at int64) bool { return all.step.SteadyTime()-at < lifetime }
+
+// aheadBy returns how far a reported clock is ahead of consensus time.
 func (all *Table) aheadBy(r report) int64 {
 	since := min(all.step.SteadyTime()-r.at, longestEstimate)
 	return r.clock + since - all.step.ConsensusTime()
@@ -142,8 +174,13 @@ func (all *Table) Forget() {
 	}
 }
 
-// Asked reports whether an operator waits for the members' reports.
-func (all *Table) Asked() bool { return all.askedAt != 0 && all.counts(all.askedAt) }
+// Asked returns the steady time of an operator's request that waits for the members' reports, or 0.
+func (all *Table) Asked() int64 {
+	if !all.counts(all.askedAt) {
+		return 0
+	}
+	return all.askedAt
+}
 
 // Proposed reports whether a member has just reported a clock that is ahead.
 func (all *Table) Proposed() bool {

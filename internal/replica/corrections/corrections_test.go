@@ -36,7 +36,7 @@ func (f *fixture) report(ahead time.Duration, members ...int) time.Duration {
 	before := f.Step.ConsensusTime()
 	for _, member := range members {
 		f.Step.Index++
-		f.table.Report(member, &command.ReportClock{Time: before + int64(ahead)})
+		f.table.Report(member, &command.ReportClock{Time: before + int64(ahead), Answers: f.table.Asked()})
 
 		if f.table.Pending() {
 			f.Step.Index++
@@ -85,13 +85,43 @@ func TestTimeGoesBackOnlyForAnOperatorAndASupermajority(t *testing.T) {
 
 	f.table.Ask()
 	parttest.Equal(t, "a liar and a wrong clock", f.report(-100*time.Hour, 2, 3), 0)
-	parttest.Equal(t, "asked", f.table.Asked(), true)
+	parttest.Equal(t, "asked", f.table.Asked() != 0, true)
 	f.report(-time.Hour, 2)
 
 	eventTime := f.Step.EventTime()
 	parttest.Equal(t, "a liar and two right clocks", f.report(-time.Hour, 0), -time.Hour)
 	parttest.Equal(t, "event time", f.Step.EventTime(), eventTime)
 	parttest.Equal(t, "once more", f.report(-time.Hour, 0, 1, 2, 3), 0)
+}
+
+func TestOneOfTwoOrThreeMembersDeclaresNoStep(t *testing.T) {
+	for _, members := range []int{2, 3} {
+		f := newFixture(t, members)
+		parttest.Equal(t, "one", f.report(time.Hour, 0), 0)
+		parttest.Equal(t, "two", f.report(time.Hour, 1), time.Hour)
+	}
+
+	f := newFixture(t, 3)
+	f.table.Ask()
+	f.report(0, 0)
+	parttest.Equal(t, "back, with one clock still wrong", f.report(-time.Hour, 1, 2), -time.Hour)
+}
+
+// A liar asks and reports a low clock. A correct member's report has been on its way for long.
+func TestALateReportTakesNoTimeBack(t *testing.T) {
+	for _, answers := range []bool{false, true} {
+		f := newFixture(t, 4)
+		f.table.Ask()
+		late := &command.ReportClock{Time: f.Step.ConsensusTime()}
+		if answers {
+			late.Answers = f.table.Asked()
+		}
+
+		f.report(-time.Hour, 0)
+		f.Step.Time += int64(20 * time.Second)
+		f.table.Report(1, late)
+		parttest.Equal(t, "step", f.report(0, 2), 0)
+	}
 }
 
 func TestARequestEnds(t *testing.T) {

@@ -38,7 +38,7 @@ func (l List) with(index uint64, from, to int64) List {
 		return longer
 	}
 
-	// Without a step forward, the transactions after it only seem younger.
+	// Forgetting a step forward is safe: the transactions after it then seem younger than they are.
 	oldest := slices.IndexFunc(l, func(c Correction) bool { return !c.goesBack() })
 	oldest = max(0, oldest)
 	return slices.Delete(longer, oldest, oldest+1)
@@ -77,7 +77,13 @@ const clientAhead = int64(time.Minute)
 // to come while the earlier one has passed.
 func (l List) Start(named, now int64) int64 {
 	for _, c := range slices.Backward(l) {
-		wasMeantBefore := named < c.To || named > now+clientAhead && named <= c.From
+		// After a short step, the earlier meaning adds few messages, so nothing is gained by doubting it.
+		present := now
+		if c.From-c.To > 2*clientAhead {
+			present += clientAhead
+		}
+
+		wasMeantBefore := named < c.To || named > present && named <= c.From
 		if c.goesBack() && !wasMeantBefore {
 			return min(named, 1<<62) + c.Lead
 		}

@@ -37,6 +37,7 @@ func (all *Table) AppendValue(dst []byte) []byte {
 			uint64(r.member),
 			uint64(r.clock),
 			uint64(r.at),
+			uint64(r.answers),
 		)
 	}
 	return dst
@@ -72,9 +73,10 @@ func (all *Table) loadCorrection(r *record.Reader) {
 
 func (all *Table) loadReport(r *record.Reader) {
 	next := report{
-		member: r.MemberNumber(),
-		clock:  r.Time(),
-		at:     r.Time(),
+		member:  r.MemberNumber(),
+		clock:   r.Time(),
+		at:      r.Time(),
+		answers: r.Time(),
 	}
 	r.Check(len(all.reports) == 0 || next.member > all.reports[len(all.reports)-1].member, "reports are out of order")
 

@@ -28,7 +28,8 @@ const (
 type Recorder struct {
 	wake       func() // makes the node's loop call Record
 	on         atomic.Bool
-	shortSteps atomic.Bool // see UseShortSteps
+	shortSteps atomic.Bool  // see UseShortSteps
+	lead       atomic.Int64 // see SetLead
 
 	mu        sync.Mutex
 	self      int     // guarded by mu
@@ -188,7 +189,19 @@ func (r *Recorder) timeOf(o *consensus.Ordered) time.Time {
 	} else {
 		r.time = o.Time
 	}
-	return time.Unix(0, r.time).UTC()
+	return r.shown(r.time)
+}
+
+// SetLead tells the recorder how far the times in events are ahead of consensus time, in ns.
+func (r *Recorder) SetLead(lead int64) {
+	if lead != r.lead.Load() {
+		r.lead.Store(lead)
+	}
+}
+
+// shown converts the time of a new event to consensus time.
+func (r *Recorder) shown(eventTime int64) time.Time {
+	return time.Unix(0, eventTime-r.lead.Load()).UTC()
 }
 
 // findRounds asks the consensus engine for the rounds of the given vertices, and removes those with

@@ -38,7 +38,7 @@ func (n numbers) of(slot int) int {
 
 func (r *Recorder) newVertex(e *event.Event, seen time.Time) *Vertex {
 	return &Vertex{id: e.ID(), parents: e.Parents, numbers: r.numbers, Event: Event{
-		Ref: Ref{r.numbers.of(e.Creator), e.Seq}, Created: time.Unix(0, e.Time).UTC(), Seen: seen,
+		Ref: Ref{r.numbers.of(e.Creator), e.Seq}, Created: r.shown(e.Time), Seen: seen,
 		Transactions: e.Transactions(), BirthRound: e.BirthRound,
 	}}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/cmdline"
+	"github.com/foxmq/foxmq/cmd/foxmq/internal/output"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/remote"
 	"github.com/foxmq/foxmq/internal/admin/apiclient"
 )
@@ -14,8 +15,12 @@ import (
 const setTimeLong = `Set the cluster's time to the members' system clocks. Use it when foxmq status says that the
 cluster's time is ahead, after you have corrected those clocks. A step forward needs no command.
 
-Nothing is lost or expires, clients stay connected, and claim tokens keep rising. Earlier messages
-keep their times, so the next ones have lower times but higher indexes.`
+Nothing expires, clients stay connected, and claim tokens keep rising. Earlier messages keep their
+times, so the next ones have lower times but higher indexes.
+
+Afterwards, restart programs that use the Python or JavaScript package of 0.6.0 or earlier: they
+would drop the messages that waited for them at each reconnect. Your own programs must not skip
+messages by their time alone.`
 
 // NewSetTime returns the command foxmq set-time.
 func NewSetTime() *cobra.Command {
@@ -40,6 +45,10 @@ func NewSetTime() *cobra.Command {
 			change = fmt.Sprintf("set forward by %v", moved)
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "%s: the cluster's time is %s\n", change, set.Time.Format(time.RFC3339))
+		if moved < 0 {
+			output.Warn(cmd.ErrOrStderr(), "restart programs that skip messages by their time, "+
+				"such as those with the Python or JavaScript package of 0.6.0")
+		}
 		return nil
 	})
 }
