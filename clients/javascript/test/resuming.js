@@ -1,6 +1,7 @@
 const assert = require('node:assert/strict')
 const fs = require('node:fs')
 const { it } = require('node:test')
+const { momentOf } = require('../src/subscription')
 const { node, range, texts, until } = require('./kit')
 
 const administer = (...args) => node.command(...args, `--admin-addr=${node.admin}`)
@@ -135,6 +136,14 @@ it('gets what a restored session has collected', async (t) => {
   await client.subscribe('restored')
   await other.publish('restored', 'end')
   for (const text of ['plain', 'retained', 'end']) assert.deepEqual(await texts(stream, 1), [text])
+})
+
+it('takes a message for newer by its time or by its position', () => {
+  const at = (hour, index) => ({ index, number: 0, properties: { 'foxmq-time': `2030-01-01T${hour}:00:00Z` } })
+  const newest = momentOf(at(15, 10))
+  assert.ok(momentOf(at(16, 9), newest) > newest, 'after a restore')
+  assert.ok(momentOf(at(14, 11), newest) > newest, 'after the time was set back')
+  assert.ok(momentOf(at(14, 9), newest) < newest)
 })
 
 it('gets a new value without a session, if a restored cluster has passed the old position', async (t) => {

@@ -1,6 +1,7 @@
 from unittest import mock
 
 import foxmq
+from foxmq._subscription import moment_of
 from harness import PATIENCE, PERMISSIONS, Case, node, until
 
 
@@ -66,6 +67,16 @@ class Session(Case):
         self.client.subscribe(self.a, session=False)
         self.other.publish(self.a, "end")
         self.expect(messages, (self.a, "retained"), (self.a, "end"))
+
+    def test_message_is_newer_by_its_time_or_by_its_position(self):
+        def moment(hour, index, *other):
+            message = foxmq.Message("t", b"", position=(index, 0), properties={"foxmq-time": f"2030-01-01T{hour}:00:00Z"})
+            return moment_of(message, *other)
+
+        newest = moment(15, 10)
+        self.assertGreater(moment(16, 9, newest), newest, "after a restore")
+        self.assertGreater(moment(14, 11, newest), newest, "after the time was set back")
+        self.assertLess(moment(14, 9, newest), newest)
 
     def test_close_ends_the_session(self):
         client = self.connect(client_id="closer")
