@@ -29,9 +29,17 @@ type LossKeeper struct {
 	Pause  time.Duration           // the least time between two saves that Run makes
 	Log    *zap.Logger
 
-	mu      sync.Mutex // held during a save
-	next    time.Time  // Run makes no save before then; guarded by mu
-	failing bool       // the last save has failed; guarded by mu
+	makeSaving sync.Once
+	saving     chan struct{} // a lock that is held during a save, while time passes; it guards the fields below
+	next       time.Time     // Run makes no save before then
+	failing    bool          // the last save has failed
+}
+
+// lock takes k.saving, and returns the function that releases it.
+func (k *LossKeeper) lock() (unlock func()) {
+	k.makeSaving.Do(func() { k.saving = make(chan struct{}, 1) })
+	k.saving <- struct{}{}
+	return func() { <-k.saving }
 }
 
 // Run saves and logs new losses until ctx ends. The caller then calls Flush.
@@ -59,8 +67,7 @@ func (k *LossKeeper) Run(ctx context.Context) {
 }
 
 func (k *LossKeeper) rested() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	defer k.lock()()
 	return !time.Now().Before(k.next)
 }
 
@@ -89,8 +96,7 @@ func (k *LossKeeper) saveAndLog(unlogged []loss.Unlogged) {
 
 // Save saves the ledger now, if it has changed. After a failure, Run tries again.
 func (k *LossKeeper) Save() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	defer k.lock()()
 
 	err := k.Ledger.Save(func(data []byte) error {
 		k.next = time.Now().Add(max(k.Pause, time.Duration(len(data))*time.Second/lossSaveRate))
