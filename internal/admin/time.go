@@ -72,5 +72,5 @@ func (s *Server) setTime(ctx context.Context, _ *none) (TimeSet, error) {
 			return TimeSet{Time: time.Unix(0, after.now).UTC(), Moved: moved.Seconds()}, nil
 		}
 	}
-	return TimeSet{}, unavailable("too few members have reported their clocks; see `foxmq status`, and try again")
+	return TimeSet{}, unavailable("too few members have answered alike; start all members, and correct their clocks")
 }

@@ -67,8 +67,14 @@ func (v View) Bridge() bool { return v.c.bridge }
 // KeepAlive returns the keep alive in seconds, as granted.
 func (v View) KeepAlive() uint16 { return v.c.keepAlive }
 
-// Since returns the time at which the connection was accepted.
-func (v View) Since() time.Time { return v.c.broker.started.Add(time.Duration(v.c.since)).UTC() }
+// Since returns the time at which the connection was accepted, by the system's clock as it is now.
+func (v View) Since() time.Time {
+	b := v.c.broker
+
+	// Whole seconds keep the result the same from one call to the next.
+	step := time.Since(b.started.Round(0)) - time.Duration(b.elapsed())
+	return b.started.Add(time.Duration(v.c.since) + step.Truncate(time.Second)).UTC()
+}
 
 // Received returns the counts of messages and bytes that the client has sent.
 func (v View) Received() Traffic { return v.c.received.read(v.c.since, v.c.broker.elapsed()) }

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/claims"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/util/clock"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -41,11 +42,10 @@ type claimProof struct {
 	untold    map[*claim]*client        // claims whose notice "held" waits for a proof; owned by the apply goroutine
 }
 
-// newerThan reports whether the proof is younger than the given age. It asks the wall clock too,
-// since the monotonic one stops while a machine is suspended.
+// newerThan reports whether the proof is younger than the given age. A suspension of the machine counts.
 func (p *claimProof) newerThan(age time.Duration) bool {
 	at := p.submitted.Load()
-	return at != nil && time.Since(*at) < age && time.Since(at.Round(0)) < age
+	return at != nil && clock.Within(age, *at)
 }
 
 // keepProving submits proofs while clients have claims, and closes the holders when the proof is

@@ -124,8 +124,9 @@ func (all *Table) stepForward() int64 {
 	return ahead
 }
 
-// stepBack reports whether a supermajority has answered the operator. It then returns the step to a time
-// that lies between correct members' clocks, or 0 if that is no step back.
+// stepBack reports whether the answers to an operator's request are complete. If the clocks of a
+// supermajority are behind, it returns the step to a time between those of correct members. The other
+// members are then too few to take it back.
 func (all *Table) stepBack() (by int64, answered bool) {
 	if all.Asked() == 0 {
 		return 0, false
@@ -133,21 +134,23 @@ func (all *Table) stepBack() (by int64, answered bool) {
 
 	// A clock may have been read right after the request, however late its report is ordered.
 	since := all.step.SteadyTime() - all.askedAt
-	var answers []int64
+	var behind []int64
+	others := 0
 	for _, r := range all.reports {
-		if r.answers == all.askedAt {
-			answers = append(answers, r.clock+since-all.step.ConsensusTime())
+		switch ahead := r.clock + since - all.step.ConsensusTime(); {
+		case r.answers != all.askedAt:
+		case ahead < -MinStep:
+			behind = append(behind, ahead)
+		default:
+			others++
 		}
 	}
 
 	members := all.host.Members()
-	if len(answers) < members.Quorum() {
-		return 0, false
+	if len(behind) < members.Quorum() {
+		return 0, others > int(members)-members.Quorum()
 	}
-	if by = highest(answers, (len(answers)+1)/2); by >= -MinStep {
-		return 0, true
-	}
-	return by, true
+	return highest(behind, (len(behind)+1)/2), true
 }
 
 // highest sorts the values, and returns the one of that rank, counted from 1.

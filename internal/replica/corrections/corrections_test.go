@@ -100,11 +100,15 @@ func TestOneOfTwoOrThreeMembersDeclaresNoStep(t *testing.T) {
 		parttest.Equal(t, "one", f.report(time.Hour, 0), 0)
 		parttest.Equal(t, "two", f.report(time.Hour, 1), time.Hour)
 	}
+}
 
-	f := newFixture(t, 3)
+// The other half would declare a step forward again.
+func TestHalfOfTheClocksTakeNoTimeBack(t *testing.T) {
+	f := newFixture(t, 4)
 	f.table.Ask()
-	f.report(0, 0)
-	parttest.Equal(t, "back, with one clock still wrong", f.report(-time.Hour, 1, 2), -time.Hour)
+	f.report(-time.Hour, 0, 1)
+	parttest.Equal(t, "step", f.report(0, 2, 3), 0)
+	parttest.Equal(t, "request", f.table.Asked(), 0)
 }
 
 // A liar asks and reports a low clock. A correct member's report has been on its way for long.

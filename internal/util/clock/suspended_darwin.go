@@ -6,6 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const knowsSuspensions = true
+
 // suspended returns for how long the computer was suspended since its boot. If the thread is
 // interrupted between the two readings, the result is too low.
 func suspended() time.Duration {
