@@ -36,6 +36,9 @@ const (
 	// different members at different times do not add up.
 	lifetime = int64(30 * time.Second)
 
+	// agreement is how far apart clocks may be that count as equal for a step back.
+	agreement = int64(time.Minute)
+
 	// longestEstimate is how long a clock is assumed to run on after its report. Members report more
 	// often. More could make a step too long, if steady time has jumped.
 	longestEstimate = int64(6 * time.Second)
@@ -117,7 +120,10 @@ func (all *Table) stepForward() int64 {
 		return 0
 	}
 
-	ahead := highest(container.Map(all.reports, all.aheadBy), needed)
+	differences := container.Map(all.reports, all.aheadBy)
+	slices.Sort(differences)
+
+	ahead := differences[len(differences)-needed]
 	if ahead <= MinStep || ahead > command.MaxTime-all.step.EventTime() {
 		return 0
 	}
@@ -125,8 +131,8 @@ func (all *Table) stepForward() int64 {
 }
 
 // stepBack reports whether the answers to an operator's request are complete. If the clocks of a
-// supermajority are behind, it returns the step to a time between those of correct members. The other
-// members are then too few to take it back.
+// supermajority agree and are behind, it returns the step to their median, which lies between correct
+// members' clocks. The other members are then too few to take it back.
 func (all *Table) stepBack() (by int64, answered bool) {
 	if all.Asked() == 0 {
 		return 0, false
@@ -147,16 +153,14 @@ func (all *Table) stepBack() (by int64, answered bool) {
 	}
 
 	members := all.host.Members()
-	if len(behind) < members.Quorum() {
-		return 0, others > int(members)-members.Quorum()
+	quorum := members.Quorum()
+	slices.Sort(behind)
+	for first := range len(behind) - quorum + 1 {
+		if behind[first+quorum-1]-behind[first] <= agreement {
+			return behind[first+quorum/2], true
+		}
 	}
-	return highest(behind, (len(behind)+1)/2), true
-}
-
-// highest sorts the values, and returns the one of that rank, counted from 1.
-func highest(values []int64, rank int) int64 {
-	slices.Sort(values)
-	return values[len(values)-rank]
+	return 0, others > int(members)-quorum || others+len(behind) == int(members)
 }
 
 // counts reports whether something from that steady time still counts.

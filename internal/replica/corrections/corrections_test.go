@@ -89,7 +89,7 @@ func TestTimeGoesBackOnlyForAnOperatorAndASupermajority(t *testing.T) {
 	f.report(-time.Hour, 2)
 
 	eventTime := f.Step.EventTime()
-	parttest.Equal(t, "a liar and two right clocks", f.report(-time.Hour, 0), -time.Hour)
+	parttest.Equal(t, "a liar and three right clocks", f.report(-time.Hour, 0, 1), -time.Hour)
 	parttest.Equal(t, "event time", f.Step.EventTime(), eventTime)
 	parttest.Equal(t, "once more", f.report(-time.Hour, 0, 1, 2, 3), 0)
 }
@@ -104,11 +104,13 @@ func TestOneOfTwoOrThreeMembersDeclaresNoStep(t *testing.T) {
 
 // The other half would declare a step forward again.
 func TestHalfOfTheClocksTakeNoTimeBack(t *testing.T) {
-	f := newFixture(t, 4)
-	f.table.Ask()
-	f.report(-time.Hour, 0, 1)
-	parttest.Equal(t, "step", f.report(0, 2, 3), 0)
-	parttest.Equal(t, "request", f.table.Asked(), 0)
+	for _, others := range []time.Duration{0, -time.Hour / 2} {
+		f := newFixture(t, 4)
+		f.table.Ask()
+		f.report(-time.Hour, 0, 1)
+		parttest.Equal(t, "step", f.report(others, 2, 3), 0)
+		parttest.Equal(t, "request", f.table.Asked(), 0)
+	}
 }
 
 // A liar asks and reports a low clock. A correct member's report has been on its way for long.

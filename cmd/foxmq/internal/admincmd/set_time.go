@@ -37,7 +37,7 @@ func NewSetTime() *cobra.Command {
 		}
 
 		moved := time.Duration(set.Moved * float64(time.Second)).Round(time.Second)
-		change := "unchanged, since no quorum's clocks are behind"
+		change := "unchanged, since no quorum's clocks agree on an earlier time"
 		switch {
 		case moved < 0:
 			change = fmt.Sprintf("set back by %v", -moved)
