@@ -79,7 +79,7 @@ type Property struct{ Name, Value string }
 // higher Index comes later.
 type Place struct {
 	Index uint64
-	Time  time.Time // when the cluster ordered the message; strictly increases with Index
+	Time  time.Time // when the cluster ordered the message; increases with Index, except at foxmq set-time
 	// Number tells apart messages with the same Index, counting from 0. Wills that are published
 	// together share an Index.
 	Number uint32

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -26,7 +27,7 @@ type confirmed struct {
 	Last   connector.RecordID `json:"last"`
 	Target []byte             `json:"target,omitempty"` // empty if it is unknown or too long
 	Rules  string             `json:"rules"`            // the Bridge.RulesHash under which it was sent
-	Time   int64              `json:"time,omitzero"`    // its consensus time, in Unix seconds
+	Time   int64              `json:"time,omitzero"`    // when it was confirmed, in Unix seconds
 
 	// Indexes that the store need not have: those before First, or else those last reported as lost.
 	ExemptFirst uint64 `json:"exemptFirst,omitzero"`
@@ -48,7 +49,7 @@ func (c *confirmed) add(r *connector.Record, position connector.RecordID, rules 
 
 	c.Last = r.ID
 	c.Rules = rules
-	c.Time = max(r.Time.Unix(), 0)
+	c.Time = time.Now().Unix()
 	c.Target = nil
 	if len(r.Target) <= maxConfirmedTarget {
 		c.Target = []byte(r.Target)

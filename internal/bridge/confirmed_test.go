@@ -74,8 +74,9 @@ func TestKafkasRetentionIsNoProblemOfAnIdleBridge(t *testing.T) {
 		state := &bridges.Bridge{BridgeSpec: spec}
 		o := b.newRunner(state).newOwner(state, time.Now())
 		o.committed = targetPositions{}
-		last := &connector.Record{ID: connector.RecordID{Index: 7}, Target: "a", Time: time.Now().Add(-c.idle)}
+		last := &connector.Record{ID: connector.RecordID{Index: 7}, Target: "a", Time: time.Unix(0, 0)} // an old backlog
 		o.confirmations.value.add(last, last.ID, o.rules)
+		o.confirmations.value.Time -= int64(c.idle.Seconds())
 
 		remote := trimmedRemote{newest: connector.RecordID{Index: c.newest}}
 		err := o.inspect(t.Context(), remote, &rewind{end: 9, inspected: map[string]bool{}}, "a")

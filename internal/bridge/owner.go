@@ -17,7 +17,6 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/bridges"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/tlsutil"
-	"github.com/foxmq/foxmq/internal/util/clock"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -100,9 +99,11 @@ func (r *runner) newOwner(s *bridges.Bridge, claimed time.Time) *owner {
 	return o
 }
 
-// leased reports whether the lease is valid, so this node may send. A suspension of the machine counts.
+// leased reports whether the lease is valid, so this node may send. It also checks the wall clock:
+// a suspend stops the monotonic one. A step of that clock only pauses the bridge until the next renewal.
 func (o *owner) leased() bool {
-	return clock.Within(o.lease, *o.renewed.Load()) && o.state().Term == o.term
+	at := *o.renewed.Load()
+	return time.Since(at) < o.lease && time.Since(at.Round(0)) < o.lease && o.state().Term == o.term
 }
 
 // run runs the bridge until the term is over or ctx ends, and returns why the term is over (nil if

@@ -91,6 +91,7 @@ func (o *owner) readRecords(
 				topic = e.Items[0].Topic
 			}
 			records = o.appendRecords(records, index, e)
+			o.countErased(index, e)
 		})
 	})
 	if caught == nil {
@@ -172,14 +173,17 @@ func (o *owner) wants(item *leaf.Item) (*spec.Out, bool) {
 	return rule, rule != nil && !refusedTwice(item)
 }
 
-// countErased records the loss of a message that the bridge would send if an operator had not
-// erased it. The history also lacks the payloads of topics that no bridge wanted at their time.
-func (o *owner) countErased(index uint64, item *leaf.Item) {
-	if !item.Erased || !o.cfg.History.Erased(history.MessageID{Index: index, Number: item.Number}) {
-		return
-	}
-	if item.Topic != "" && item.ClientID != o.client && o.plan.Match(item.Topic) != nil {
-		o.recordLoss(loss.MessageErased, 1)
+// countErased records the loss of the messages that the bridge would send if an operator had not
+// erased them. The history also lacks the payloads of topics that no bridge wanted at their time.
+func (o *owner) countErased(index uint64, e *leaf.Entry) {
+	for i := range e.Items {
+		item, _ := o.unwrap(&e.Items[i], e.Time)
+		if !item.Erased || !o.cfg.History.Erased(history.MessageID{Index: index, Number: item.Number}) {
+			continue
+		}
+		if item.Topic != "" && item.ClientID != o.client && o.plan.Match(item.Topic) != nil {
+			o.recordLoss(loss.MessageErased, 1)
+		}
 	}
 }
 
@@ -203,7 +207,6 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 		item, at := o.unwrap(&e.Items[i], e.Time)
 		rule, wanted := o.wants(item)
 		if !wanted {
-			o.countErased(index, item)
 			continue
 		}
 		r := &connector.Record{

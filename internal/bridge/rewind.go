@@ -54,7 +54,7 @@ func (rw *rewind) omits(r *connector.Record) bool {
 
 // synchronize makes the window continue where a new connection's remote system has stopped.
 func (o *owner) synchronize(ctx context.Context, conn connector.Conn) error {
-	present := confirmed{Position: conn.Committed(), Last: conn.Committed(), Rules: o.rules}
+	present := confirmed{Position: conn.Committed(), Last: conn.Committed(), Rules: o.rules, Time: time.Now().Unix()}
 	if committer, ok := conn.(connector.PartialCommitter); ok {
 		for target, id := range committer.TargetPositions() {
 			present.add(&connector.Record{ID: id, Target: target}, connector.RecordID{}, o.rules)

@@ -45,6 +45,12 @@ class Subscription extends Stream {
       else this.push(message)
     }
 
+    // Lower positions are new again, even if an operator has set the time back.
+    if (restored) {
+      const [time] = this.newest.split(' ')
+      this.newest = [this.newest, momentOf({ properties: { 'foxmq-time': time }, index, number: 0 })].sort()[0]
+    }
+
     this.begun = true
     this.index = index
     this.number = Infinity
@@ -98,7 +104,7 @@ class Subscription extends Stream {
 /**
  * Returns a text that orders messages also across a restore, which uses positions again. An operator may set the
  * time back, so it counts as no earlier than that of the moment to compare with.
- * @param {Message} message
+ * @param {Pick<Message, 'properties' | 'index' | 'number'>} message
  */
 function momentOf ({ properties, index, number }, other = '') {
   const time = [properties['foxmq-time'], other.split(' ')[0]].sort()[1]

@@ -50,6 +50,10 @@ class SubscriptionInbox(Inbox):
                 if message.position is None or message.position > seen or moment_of(message, newest) > newest:
                     self._accept(message)
 
+        # A snapshot is not in the cluster's order, and a restore makes lower positions new again.
+        latest = max((message.position for message in messages if message.position), default=(0, 0))
+        self._newest = (self._newest[0], min(position, max(self._newest[1], latest)))
+
         self._position = position
         topics = {message.topic for message in messages}
         self._present = {topic: payload for topic, payload in self._present.items() if topic in topics}

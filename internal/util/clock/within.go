@@ -6,8 +6,8 @@ import "time"
 var sinceStart = NewStopwatch()
 
 // Within reports whether less than d has passed since a reading of time.Now. A suspension of the
-// computer counts, and a step of the system's clock does not. Where the two cannot be told apart, both
-// count.
+// computer counts, and a step of the system's clock does not. On systems that do not report
+// suspensions, both count. The pause of a virtual machine may look like a step.
 func Within(d time.Duration, since time.Time) bool {
 	return sinceStart.within(d, since, time.Since(since), time.Since(since.Round(0)))
 }

@@ -151,7 +151,7 @@ func differs(wanted, found sample) bool {
 }
 
 // checkRollback moves the cursor of a stream that has gone back, and reports whether it has done so.
-// It never returns to an entry that may have been imported.
+// It returns to entries that may have been imported only if the stream was gone, and cannot be searched.
 func (st *streams) checkRollback(s *streamCursor, state *streamState) bool {
 	// The cursor stays, since a Redis that has started empty may yet get its backup.
 	wasGone := s.Gone
