@@ -29,6 +29,7 @@ var securedRows = []securedRow{
 	{line: "status"},
 	{line: "limits"},
 	{line: "level"},
+	{line: "set-time"},
 	{line: "trust", refusal: "no trust.toml is in force"},
 	{line: "check $DIR"},
 	{line: "token show $NODE"},
