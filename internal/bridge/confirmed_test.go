@@ -74,7 +74,7 @@ func TestKafkasRetentionIsNoProblemOfAnIdleBridge(t *testing.T) {
 		state := &bridges.Bridge{BridgeSpec: spec}
 		o := b.newRunner(state).newOwner(state, time.Now())
 		o.committed = targetPositions{}
-		last := &connector.Record{ID: connector.RecordID{Index: 7}, Target: "a", Time: time.Unix(0, 0)} // an old backlog
+		last := &connector.Record{ID: connector.RecordID{Index: 7}, Target: "a", Time: time.Unix(0, 0)}
 		o.confirmations.value.add(last, last.ID, o.rules)
 		o.confirmations.value.Time -= int64(c.idle.Seconds())
 

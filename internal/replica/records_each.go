@@ -118,7 +118,8 @@ func (w *walk) body(b *body) {
 // these records alone, which may only be read.
 func InOutline(key []byte, entryPrefix string) bool {
 	switch key[0] {
-	case record.KindMeta, record.KindTree, record.KindBridge, record.KindRules, record.KindTrust, record.KindCorrections:
+	case record.KindMeta, record.KindTree, record.KindBridge, record.KindRules, record.KindTrust,
+		record.KindCorrections:
 		return true
 	}
 	return key[0] == record.KindEntry && bytes.HasPrefix(key[1:], []byte(entryPrefix))

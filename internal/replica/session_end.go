@@ -209,7 +209,7 @@ func (m *Machine) executeWill(w *willOwner, res *effect.Result) {
 		if m.observer.WillSent != nil && len(res.Effects) > before {
 			m.observer.WillSent(SentWill{w.client, will})
 		}
-	} else if outcome, _ := m.timers.Follow(m.timerClient(&w.publisher, false), in.Timer, will); outcome != effect.Applied {
+	} else if !m.delayWill(w, in.Timer, will) {
 		m.step.Lose(loss.TimersFull, w.owner(), 1)
 	}
 }
@@ -253,4 +253,10 @@ func (m *Machine) disconnect(c *command.Disconnect, res *effect.Result) effect.O
 	}
 	m.afterDisconnect(s, true, res)
 	return effect.Applied
+}
+
+// delayWill sets or cancels the timer that a will asks for, and reports whether there was room.
+func (m *Machine) delayWill(w *willOwner, timer *command.Timer, will *command.Message) bool {
+	outcome, _ := m.timers.Follow(m.timerClient(&w.publisher, false), timer, will)
+	return outcome == effect.Applied
 }

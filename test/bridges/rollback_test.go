@@ -164,7 +164,8 @@ func TestKafkaGetsAgainOnlyWhatItLacks(t *testing.T) {
 
 	// The position has expired.
 	s.Stop(0)
-	expired := first.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.GroupIDNotFound, Count: -1})
+	noGroup := kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.GroupIDNotFound, Count: -1}
+	expired := first.Cluster.Fault(noGroup)
 	s.Restart(0)
 	s.WaitReady(0)
 	s.awaitLog(0, "back at an older position")

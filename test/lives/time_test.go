@@ -156,7 +156,9 @@ func TestAStepForwardIsFollowedAndIsNoElapsedTime(t *testing.T) {
 			session := &mqtt.Connect{ClientID: "sleeper", SessionExpiry: lasts}
 			sleeper, _ := l.visit(session)
 			sleeper.Close()
-			l.send(&mqtt.Publish{Topic: "order", Payload: []byte("fresh"), Retain: true, HasExpiry: true, Expiry: lasts})
+			l.send(&mqtt.Publish{
+				Topic: "order", Payload: []byte("fresh"), Retain: true, HasExpiry: true, Expiry: lasts,
+			})
 			l.expectAhead("before", -behind)
 			l.claim()
 
@@ -280,8 +282,8 @@ func TestTimeThatIsAheadIsReportedAndSetBack(t *testing.T) {
 		l.expectMessages("second third fourth", "log", since(second.Time)...)
 		l.expectMessages("third fourth", "log", since(third.Time)...)
 		l.expectMessages("fourth", "log", since(time.Now().Add(-time.Minute))...)
-		l.expectMessages("third fourth", "log",
-			"foxmq-from", fmt.Sprint(second.Index+1), "foxmq-time", third.Time.Format(time.RFC3339Nano)) // as in progress
+		l.expectMessages("third fourth", "log", // as after a progress message
+			"foxmq-from", fmt.Sprint(second.Index+1), "foxmq-time", third.Time.Format(time.RFC3339Nano))
 
 		// Outages count again, and the history ends in time.
 		l.reboot(0, 5*time.Minute)
@@ -436,8 +438,10 @@ func TestATimeOfDayOutlastsOutagesButNoRestore(t *testing.T) {
 // The bridge's messages may wait for ten minutes, and its remote system is down for less.
 func TestAStepDoesNotAgeABridgesBacklog(t *testing.T) {
 	runWithClocks(t, -8*time.Hour, func(l *life) {
-		const file = "[[bridge]]\nname = 'b'\nout = [{ filter = 'log', max-age = '10m' }]\nwebhook = { url = 'http://%s' }\n"
-		_, err := l.administrator().request("PUT /v1/bridges/config", map[string]any{"toml": fmt.Sprintf(file, webhookAddr)})
+		const file = "[[bridge]]\nname = 'b'\nout = [{ filter = 'log', max-age = '10m' }]\n" +
+			"webhook = { url = 'http://%s' }\n"
+		config := map[string]any{"toml": fmt.Sprintf(file, webhookAddr)}
+		_, err := l.administrator().request("PUT /v1/bridges/config", config)
 		l.check(err)
 		l.write("before")
 		l.setClocks(0, l.nodes()...)

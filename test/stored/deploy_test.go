@@ -19,6 +19,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/deploy"
 	"github.com/foxmq/foxmq/internal/setup"
@@ -108,4 +109,8 @@ func (readyService) Reload(context.Context) error { return nil }
 
 func (readyService) Node(context.Context, string) deploy.Node {
 	return deploy.Node{Running: true, Ready: true, Orders: true, Votes: true}
+}
+
+func (readyService) Spare(context.Context, string) (inspect.Spare, error) {
+	return inspect.Spare{Spare: true}, nil
 }

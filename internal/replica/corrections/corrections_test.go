@@ -191,7 +191,8 @@ func TestTheListConvertsTheTimesOfEarlierIndexes(t *testing.T) {
 	for _, p := range past {
 		parttest.Equal(t, "steady time", f.table.List().Steady(p.index, p.consensus), p.steady)
 		parttest.Equal(t, "event time", f.table.List().Event(p.index, p.consensus), p.event)
-		parttest.Equal(t, "too early by a later index", f.table.List().Steady(f.Step.Index, p.consensus) < p.steady, false)
+		byLaterIndex := f.table.List().Steady(f.Step.Index, p.consensus)
+		parttest.Equal(t, "too early by a later index", byLaterIndex < p.steady, false)
 	}
 }
 
@@ -215,7 +216,8 @@ func TestAStartMeansThePresentScaleUnlessThatIsYetToCome(t *testing.T) {
 	f.step(-5 * time.Hour)
 	now := f.Step.ConsensusTime() + hour
 
-	for ahead, added := range map[int64]int64{-2 * hour: 0, -hour / 2: 5 * hour, 1e9: 5 * hour, hour: 0, 9 * hour: 5 * hour} {
+	want := map[int64]int64{-2 * hour: 0, -hour / 2: 5 * hour, 1e9: 5 * hour, hour: 0, 9 * hour: 5 * hour}
+	for ahead, added := range want {
 		parttest.Equal(t, time.Duration(ahead).String(), f.table.List().Start(now+ahead, now), now+ahead+added)
 	}
 }

@@ -22,7 +22,8 @@ func (c *Clock) Floor() int64 { return ReadFloor(c.cfg.Dir) }
 
 // WriteFloor sets the Floor of a directory's clocks.
 func WriteFloor(dir string, eventTime int64) error {
-	return files.Write(files.File{Path: filepath.Join(dir, floorFile), Data: []byte(encodeFloor(eventTime)), Mode: 0o600})
+	path := filepath.Join(dir, floorFile)
+	return files.Write(files.File{Path: path, Data: []byte(encodeFloor(eventTime)), Mode: 0o600})
 }
 
 // ReadFloor returns what WriteFloor has written, or 0 if that is missing or damaged.
