@@ -31,7 +31,8 @@ const (
 )
 
 var (
-	errDeposed  = errors.New("the other members have declared this node dead, or it is no administrator any more")
+	errDeposed = errors.New("the other members have declared this node dead, or it is no administrator any more")
+
 	errSlow     = errors.New("this node's commands take longer to be ordered than its lease lasts; raise --node-timeout")
 	errChanged  = errors.New("the bridge was changed or removed")
 	errPaused   = errors.New("the bridge is paused")

@@ -47,7 +47,7 @@ func (o *owner) dueSuspects(now time.Time) []*connector.Record {
 	receiverFirst := len(o.plan.In) > 0 && now.Sub(o.health.connected) < stableAfter
 	return o.window.takeSuspects(1, func(l *lane) bool {
 		s := &l.suspicion
-		return !s.denied && !now.Before(l.due) && !(s.onTrial && receiverFirst)
+		return !s.denied && !now.Before(l.due) && (!s.onTrial || !receiverFirst)
 	})
 }
 

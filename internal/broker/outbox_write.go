@@ -333,7 +333,7 @@ func (o *outbox) closeAfterBug(bug *panics.Error, out *output) {
 
 	if out.encoding {
 		out.buf = append(out.buf, o.takeControl()...)
-		c.contain(func() { _ = o.flush(out, nil) }) // the connection ends, whatever the outcome
+		_ = c.contain(func() { _ = o.flush(out, nil) }) // the connection ends, whatever the outcome
 	}
 	o.abandonWriter()
 }

@@ -71,7 +71,7 @@ type keptPosition struct {
 	seen   bool // the brokers have returned a position; some accept positions but keep none
 }
 
-var errPositionLost = errors.New("Kafka no longer has the position that the bridge has stored")
+var errPositionLost = errors.New("the Kafka cluster no longer has the position that the bridge has stored")
 
 // checkPosition returns an error if Kafka has lost the last committed position. The client reconnects
 // by itself, so the bridge would not notice a restore otherwise. The caller holds c.sending.

@@ -28,7 +28,7 @@ const stampLasts = 10 * time.Second
 var (
 	// errRestamp ends a Send whose records need other timestamps.
 	errRestamp     = errors.New("the records need other timestamps")
-	errNoTimestamp = errors.New("Kafka refuses every timestamp; compare its clock with this node's")
+	errNoTimestamp = errors.New("the Kafka cluster refuses every timestamp; compare its clock with this node's")
 )
 
 // substitute is the kind of timestamp that a topic gets for a while.
