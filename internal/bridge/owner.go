@@ -31,13 +31,14 @@ const (
 )
 
 var (
-	errDeposed = errors.New("the other members have declared this node dead, or it is no administrator any more")
-
-	errSlow     = errors.New("this node's commands take longer to be ordered than its lease lasts; raise --node-timeout")
+	errDeposed  = errors.New("the other members have declared this node dead, or it is no administrator any more")
 	errChanged  = errors.New("the bridge was changed or removed")
 	errPaused   = errors.New("the bridge is paused")
 	errLongNote = errors.New("the bridge reads too many topics or streams; divide them among several bridges")
-	errLapsed   = errors.New(
+
+	errSlow = errors.New("this node's commands take longer to be ordered than its lease lasts; raise --node-timeout")
+
+	errLapsed = errors.New(
 		"the owner's lease has expired, because its commands are not ordered within half of --node-timeout")
 )
 
