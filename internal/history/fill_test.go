@@ -22,6 +22,9 @@ import (
 )
 
 func (s *stream) do(f func(*replica.Machine)) error {
+	s.applying.Lock()
+	defer s.applying.Unlock()
+
 	f(s.m)
 	return nil
 }

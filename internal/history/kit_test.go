@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -29,6 +30,7 @@ type stream struct {
 	stores []*Store
 	leaves []merkle.Hash // by index
 
+	applying      sync.Mutex  // a Filler reads the machine only between two transactions, as in a node
 	beforeRemoval atomic.Bool // the Fillers know of no removed member yet
 	follows       bool        // the store that fetches is a follower's
 }
@@ -64,6 +66,9 @@ func (s *stream) open(cfg Config) *Store {
 }
 
 func (s *stream) apply(cmd command.Command) {
+	s.applying.Lock()
+	defer s.applying.Unlock()
+
 	var r effect.Result
 	s.m.Apply(at(s.m.Index()+1), 0, cmd.Append(command.Header{Incarnation: 1, Number: s.m.Index()}.Append(nil)), &r)
 	if r.Outcome != effect.Applied {
