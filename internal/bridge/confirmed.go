@@ -49,7 +49,7 @@ func (c *confirmed) add(r *connector.Record, position connector.RecordID, rules 
 
 	c.Last = r.ID
 	c.Rules = rules
-	c.Time = time.Now().Unix()
+	c.Time = max(time.Now().Unix(), r.Time.Unix()) // this node's clock may be behind
 	c.Target = nil
 	if len(r.Target) <= maxConfirmedTarget {
 		c.Target = []byte(r.Target)

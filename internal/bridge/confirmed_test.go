@@ -88,3 +88,13 @@ func TestKafkasRetentionIsNoProblemOfAnIdleBridge(t *testing.T) {
 		}
 	}
 }
+
+func TestConfirmationIsNoOlderThanItsRecord(t *testing.T) {
+	ordered := time.Now().Add(48 * time.Hour) // as a node sees it whose clock is behind
+
+	var c confirmed
+	c.add(&connector.Record{ID: connector.RecordID{Index: 7}, Time: ordered}, connector.RecordID{}, "")
+	if c.Time != ordered.Unix() {
+		t.Errorf("confirmed at %v, ordered at %v", time.Unix(c.Time, 0), ordered)
+	}
+}

@@ -121,7 +121,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The cluster of {{ $labels.instance }} has not followed a correction of its clocks"
-          description: Finish the upgrade of all members.
+          description: Finish the upgrade of all members, and reboot no machine until then.
   - name: foxmq-members
     rules:
       - alert: FoxMQMemberMisbehaves

@@ -20,7 +20,7 @@ var timeKinds = []kind{{
 }, {
 	name: "cluster_time_behind", alert: "FoxMQClusterTimeBehind", severity: inspect.Warning, cluster: true,
 	title:  "the cluster's time has not followed the members' system clocks",
-	remedy: "finish the upgrade of all members; see foxmq level",
+	remedy: "finish the upgrade of all members, and reboot no machine until then; see foxmq level",
 	after:  30 * time.Second,
 	find: func(l *check) {
 		if ahead := l.Node.TimeAhead; ahead != nil && -*ahead > node.ClockTolerance && l.Node.Quorum {
