@@ -42,10 +42,18 @@ type claimProof struct {
 	untold    map[*claim]*client        // claims whose notice "held" waits for a proof; owned by the apply goroutine
 }
 
-// newerThan reports whether the proof is younger than the given age. A suspension of the machine counts.
+// newerThan reports whether the proof is surely younger than the given age. It asks the wall clock
+// too, since the monotonic one stops while a machine is suspended or paused.
 func (p *claimProof) newerThan(age time.Duration) bool {
 	at := p.submitted.Load()
-	return at != nil && clock.Within(age, *at)
+	return at != nil && time.Since(*at) < age && time.Since(at.Round(0)) < age
+}
+
+// lasts reports whether holders may stay connected. Unlike newerThan, it ignores a step of the wall
+// clock if that cannot have been a suspension.
+func (p *claimProof) lasts() bool {
+	at := p.submitted.Load()
+	return at != nil && clock.Within(proofLasts, *at)
 }
 
 // keepProving submits proofs while clients have claims, and closes the holders when the proof is
@@ -58,7 +66,7 @@ func (b *Broker) keepProving(ctx context.Context) {
 	var lastTry time.Time
 	var expired *time.Time // the proof whose holders have been closed
 	for p := &b.proof; p.await(ctx); {
-		if at := p.submitted.Load(); at != expired && !p.newerThan(proofLasts) {
+		if at := p.submitted.Load(); at != expired && !p.lasts() {
 			expired = at
 			b.closeHolders()
 		}
@@ -118,7 +126,7 @@ func (b *Broker) closeHolders() {
 // reports whether this call has closed it.
 func (c *client) closeUnproven() bool {
 	all := c.claiming.Load()
-	if all == nil || all.held.Load() == 0 || c.broker.proof.newerThan(proofLasts) || !c.close(cause.Busy) {
+	if all == nil || all.held.Load() == 0 || c.broker.proof.lasts() || !c.close(cause.Busy) {
 		return false
 	}
 	c.broker.counters.Unproven.Add(1)
