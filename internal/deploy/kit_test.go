@@ -154,6 +154,7 @@ func (w *world) deploy(cfg Config) (string, error) {
 
 	err := Run(w.t.Context(), cfg, &w.site)
 	serving.Wait()
+	synctest.Wait() // a last pulse may still pass through a tappedStream
 	fmt.Fprintln(&said, err, hint.Of(err))
 	return said.String(), err
 }
