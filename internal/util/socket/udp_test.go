@@ -6,6 +6,7 @@ import (
 	"net"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"go.uber.org/zap"
@@ -14,6 +15,7 @@ import (
 )
 
 func TestSmallBuffersAreWarnedOfOnce(t *testing.T) {
+	once = sync.Once{} // an earlier run in this process has used it
 	core, logs := observer.New(zapcore.InfoLevel)
 	for range 2 {
 		conn, err := net.ListenPacket("udp", "127.0.0.1:0")
