@@ -173,6 +173,11 @@ type Options struct {
 	// A running node keeps its last rules. To allow everything, write default = "allow" in the file.
 	RequirePermissions bool `flag:"require-permissions" group:"Access" help:"refuse to start if permissions.toml is missing or empty"`
 
+	// What happens to a login by certificate or trusted network whose name is in neither users.toml,
+	// permissions.toml, the cluster nor a user source. "allow": it has the rules of '*', or the default.
+	// "refuse": it is refused, also if it is a removed user. Set this on all nodes.
+	UnlistedNames string `flag:"unlisted-names" group:"Access" is:"what" default:"allow" of:"allow,refuse" help:"what happens to a login by certificate or trusted network whose name no user, entry or source has: allow, or refuse"`
+
 	// What happens to a forbidden or invalid message whose sender cannot be told, as in MQTT 3.
 	// "disconnect": the connection is closed. "drop": the message is acknowledged, dropped and shown
 	// in the status, and a client with a forbidden will is admitted without it.
@@ -387,6 +392,8 @@ type Options struct {
 
 	disk func(*store.Store) node.Disk // wraps the store in a benchmark; nil otherwise
 }
+
+func (o *Options) refusesUnlisted() bool { return o.UnlistedNames == "refuse" }
 
 // messageOverhead is the largest number of bytes that the limits on queued and pending messages add
 // to the size of each message.

@@ -22,6 +22,7 @@ func (i *instance) accessContent() access.Content {
 		access.AnonymousLogin:      access.Switches(i.allowAnonymous(), i.sources.AllowAnonymous()),
 		access.CertificateSettings: access.Switches(o.TLSRequireClientCert, o.TLSUsernameFromCert, o.TLSRequireCRL),
 		access.SameAccess:          access.Switches(o.SameAccess),
+		access.UnlistedNames:       access.Switches(o.refusesUnlisted()),
 		access.UserNames:           []byte(strings.Join(files.Users, "\n")),
 		access.SourceKinds:         []byte(strings.Join(i.sources.Kinds(), "\n")),
 		access.MosquittoFiles:      i.sources.MosquittoRights(),

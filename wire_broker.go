@@ -177,6 +177,7 @@ func (i *instance) openUsers() (*users.Store, error) {
 		PermissionsFile: filepath.Join(o.Dir, config.PermissionsFile),
 		Required:        o.RequirePermissions,
 		Certified:       i.certifiesUsers(),
+		RefusesUnlisted: o.refusesUnlisted(),
 		EMQXTopics:      o.EMQXTopics,
 		Sparkplug:       o.Sparkplug,
 		Log:             i.log.Named("users"),

@@ -37,6 +37,7 @@ type Config struct {
 	PermissionsFile string // may be missing
 	Required        bool   // PermissionsFile must exist, and have a default or an entry
 	Certified       bool   // users may also log in by certificate, without being in UsersFile
+	RefusesUnlisted bool   // a login that shows only a name needs a user, an entry or a source with that name
 	EMQXTopics      bool   // the broker translates the prefixes of EMQX before it asks for permissions
 	Sparkplug       bool   // the broker also asks about the birth that a certificate copies
 	Log             *zap.Logger

@@ -37,15 +37,17 @@ var (
 )
 
 func TestEachPartIsCompared(t *testing.T) {
+	onlyForbid := []Part{Permissions, RevocationLists, BindClientIDs, UnlistedNames}
 	for part := range partCount {
+		enforced := part < UserNames || part == UnlistedNames
 		for _, odd := range []Digests{with(part, ""), with(part, "other")} {
 			v, _ := Judge(odd, reports(usual, usual, usual, odd), 4)
-			if !slices.Equal(v.Differing, []Part{part}) || slices.Contains(v.Enforced, part) != (part < UserNames) {
+			if !slices.Equal(v.Differing, []Part{part}) || slices.Contains(v.Enforced, part) != enforced {
 				t.Errorf("a follower with other %s: %+v", part, v)
 			}
 
 			var lacking []int
-			if odd.of(part) == empty && slices.Contains([]Part{Permissions, RevocationLists, BindClientIDs}, part) {
+			if odd.of(part) == empty && slices.Contains(onlyForbid, part) {
 				lacking = []int{0}
 			}
 			got := fmt.Sprint(Differences(reports(odd, usual, usual, usual)))
@@ -53,6 +55,16 @@ func TestEachPartIsCompared(t *testing.T) {
 				t.Errorf("a member with other %s: %s", part, got)
 			}
 		}
+	}
+}
+
+func TestOlderReleaseDoesNotDifferInUnlistedNames(t *testing.T) {
+	of060 := usual[:int(UnlistedNames)*len(digest{})]
+	if found := Differences(reports(usual, of060, of060, of060)); found != nil {
+		t.Errorf("members differ: %v", found)
+	}
+	if v, _ := Judge(usual, reports(of060, of060, of060, of060), 4); v.Differing != nil {
+		t.Errorf("a follower differs: %+v", v)
 	}
 }
 

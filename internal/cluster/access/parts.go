@@ -31,6 +31,7 @@ const (
 	SourceKinds
 	PasswordHashes
 	MosquittoFiles
+	UnlistedNames
 
 	partCount
 )
@@ -52,6 +53,7 @@ var parts = [partCount]struct {
 	SourceKinds:            {name: "kinds of user sources", onlyWarns: true},
 	PasswordHashes:         {name: "password hashes", onlyWarns: true},
 	MosquittoFiles:         {name: "Mosquitto users or ACL", onlyWarns: true},
+	UnlistedNames:          {name: "unlisted-names", onlyForbids: true},
 }
 
 func (p Part) String() string { return parts[p].name }
