@@ -165,8 +165,7 @@ func (i *instance) checkDir(ctx context.Context) error {
 		err = errors.Join(i.checkData(), i.checkBackupDir())
 	}
 
-	var usersErr error
-	i.users, usersErr = i.openUsers()
+	usersErr := i.openLogins()
 	_, tokensErr := tokens.List(filepath.Join(i.options.Dir, config.TokensFile))
 	return errors.Join(err, usersErr, tokensErr, i.checkBridges(), i.checkTrustFile())
 }

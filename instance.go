@@ -25,6 +25,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/listener/repeats"
+	"github.com/foxmq/foxmq/internal/login"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/backup/schedule"
 	"github.com/foxmq/foxmq/internal/node/capacity"
@@ -61,7 +62,8 @@ type instance struct {
 	running context.Context // ends when the parts that read configuration files stop
 	stopped context.CancelFunc
 
-	users           *users.Store
+	logins          *login.Logins
+	users           *users.Store // this store and the next two are those of logins
 	clusterUsers    *replicated.Store
 	sources         *sources.Sources
 	guard           *iplimit.Guard
@@ -96,9 +98,6 @@ type instance struct {
 	digests        *access.Digester
 	accessExchange *access.Exchange
 	askRoster      *rpc.Question[rosterRequest, users.RosterPage]
-	askLinks       *rpc.Question[nodeList, nodeList]
-
-	ruleSums []uint32 // see ruleFiles.Remember
 
 	revoked    *revoked.List
 	voter      *trustvote.Voter
@@ -126,11 +125,10 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 		return nil, err
 	}
 
-	i.users, err = i.openUsers()
+	err = i.openLogins()
 	if err != nil {
 		return nil, err
 	}
-	i.clusterUsers = i.newClusterUsers()
 	i.warnOfUnlimitedSources()
 	i.warnAlone()
 
@@ -226,7 +224,7 @@ func (i *instance) connectParts() error {
 	i.members = i.newMembers()
 	i.accessExchange = i.newAccessExchange()
 	i.askRoster = i.defineRosterQuestion()
-	i.askLinks = i.defineLinksQuestion()
+	i.connectLogins()
 	i.filler = history.NewFiller(i.history, i.members, i.leavers, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.poolCounts)
 	i.locator = join.NewLocator(id, i.members, i.log.Named("join"))
@@ -269,7 +267,7 @@ func (i *instance) listen() error {
 	c.Guard = i.guard
 	c.Saves = i.saves
 	c.Repeats = &i.repeats
-	c.Silent = i.silent
+	c.Silent = i.logins.Silent
 	c.Network = i.machine.Network
 	c.Recheck = i.accessFilesChanged
 

@@ -19,7 +19,7 @@ func (i *instance) accessContent() access.Content {
 		access.Permissions:         files.Permissions,
 		access.Rules:               i.users.AccessRules(),
 		access.BindClientIDs:       access.Switches(o.BindClientIDs),
-		access.AnonymousLogin:      access.Switches(i.allowAnonymous(), i.sources.AllowAnonymous()),
+		access.AnonymousLogin:      access.Switches(i.logins.AllowsAnonymous(), i.sources.AllowAnonymous()),
 		access.CertificateSettings: access.Switches(o.TLSRequireClientCert, o.TLSUsernameFromCert, o.TLSRequireCRL),
 		access.SameAccess:          access.Switches(o.SameAccess),
 		access.UnlistedNames:       access.Switches(o.refusesUnlisted()),

@@ -202,12 +202,7 @@ func (i *instance) createAdminParts() {
 		History:         i.history,
 		HistorySettings: i.historySettings,
 		Log:             i.log,
-		Users:           i.users,
-		ClusterUsers:    i.clusterUsers,
-		Sources:         i.sources,
-		AllowAnonymous:  i.allowAnonymous,
-		IgnoresNames:    i.ignoresNames,
-		CertifiesUsers:  i.certifiesUsers(),
+		Logins:          i.logins,
 	}
 
 	i.monitor = status.NewMonitor(i.readStatus, i.node.Queues, i.log.Named("problems"))

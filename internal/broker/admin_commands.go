@@ -75,7 +75,7 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 }
 
 // Put changes a key-value entry in the cluster's state. It returns the outcome once this node
-// has applied the change and passed it to Config.Entries. If ctx ends first, the change may
+// has applied the change and passed it to Logins.EntryChanged. If ctx ends first, the change may
 // still happen.
 func (b *Broker) Put(ctx context.Context, cmd *command.Put) (effect.Outcome, error) {
 	if err := b.requireLevel(level.Entries); err != nil {

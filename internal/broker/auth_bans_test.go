@@ -51,7 +51,7 @@ func (k *kit) ban(t command.BanTarget, seconds uint32) {
 
 // TestABanClosesAndKeepsOut bans a client in each way, on this node and on another one.
 func TestABanClosesAndKeepsOut(t *testing.T) {
-	config := broker.Config{Users: newTown("alice", "secret"), AllowAnonymous: func() bool { return true }}
+	config := broker.Config{Logins: &fakeLogins{passwords: newTown("alice", "secret"), allowsAnonymous: yes}}
 	for _, c := range []struct {
 		target command.BanTarget
 		bytes  bool // CONNECT is answered

@@ -10,7 +10,7 @@ import (
 )
 
 var forgiving = broker.Config{
-	Permissions: reserved, DropDenied: true, IgnoreDenied: true, StrictText: true,
+	Logins: &fakeLogins{permissions: reserved}, DropDenied: true, IgnoreDenied: true, StrictText: true,
 	MaxPayloadSize: 20, MaxTopicLevels: 3, MaxSessionExpiry: time.Hour,
 }
 

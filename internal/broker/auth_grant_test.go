@@ -188,7 +188,7 @@ type account struct {
 
 func TestAGrantWithAnAccountFollowsIt(t *testing.T) {
 	town, config := newTown("alice", "a", "bob", "b"), broker.Config{}
-	config.Accounts = func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	loginsOf(&config).accounts = func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
 		login, err := town.Authenticate(ctx, a.Address, a.User, a.Password)
 		if err != nil {
 			return nil, err

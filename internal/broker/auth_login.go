@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/netip"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,17 +14,6 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// Authenticator checks passwords.
-type Authenticator interface {
-	// Authenticate checks the user's password and returns the login. The argument from is the
-	// client's address, or zero if that is unknown. The call may block until ctx ends. ErrBusy
-	// means that the password was not checked; any other error means that it is wrong.
-	Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (Login, error)
-}
-
-// ErrBusy is returned by an Authenticator when too many clients log in at once.
-var ErrBusy = users.ErrBusy
-
 // Login is a successful login. Its methods may be called from any goroutine and must not block.
 type Login interface {
 	// Stands reports whether the login is still valid.
@@ -34,20 +22,13 @@ type Login interface {
 	Leave()
 }
 
-// anonymous is the Login of a client without a user.
-type anonymous struct{ allowed func() bool }
-
-func (a anonymous) Stands() bool { return a.allowed() }
-func (anonymous) Leave()         {}
-
 // A login may wait loginTimeouts times Config.ConnectTimeout for its password check, two minutes by
 // default. Refusing the client sooner would not reduce the load, since it would reconnect and the
 // broker would have to repeat the handshake.
 const loginTimeouts = 12
 
-// logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and
-// its password is ignored. A client with a certificate logs in as the user that the certificate
-// names, whatever CONNECT says.
+// logIn authenticates the client. The hooks of the embedding program are asked first, and then
+// Config.Logins.
 func (h *handshake) logIn(p *mqtt.Connect) error {
 	c := h.client
 	if c.program != nil {
@@ -62,12 +43,19 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	if p.AuthMethod != "" {
 		return h.logInByMethod(p, proven)
 	}
-	g, err := c.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout, c.attempt(p, proven))
-	if err := h.applyGrant(p, g, err); !errors.Is(err, ErrPass) {
-		return err
+
+	if hook := config.Hooks.Authenticate; hook != nil {
+		g, err := c.callLoginHook(hook, config.Hooks.Timeout, c.attempt(p, proven))
+		if !errors.Is(err, ErrPass) {
+			return h.applyGrant(p, g, err)
+		}
 	}
+
 	stop := c.source.WatchHangUp(func() { c.close(cause.Left) })
-	err = h.checkUser(p, proven)
+	a := c.attempt(p, proven)
+	g, err := c.askLogins(a)
+	h.trusted = a.Trusted
+	err = h.applyGrant(p, g, err)
 
 	// This call is not deferred: if a hook gets stuck, another goroutine cleans up, and this one
 	// must not touch c.source again.
@@ -75,52 +63,18 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	return err
 }
 
-// checkUser is the part of logIn that may wait for a password check.
-func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
-	c := h.client
-	config := &c.broker.config
-	if _, trusted := config.Access(c.conn, p.Username, c.id, c.address); trusted &&
-		proven == "" && len(p.Password) == 0 {
-		proven, h.trusted = p.Username, true // the network vouches for the name, as a certificate would
-	}
-	patience := loginTimeouts * config.ConnectTimeout
-	g, err := c.callLoginHook(config.Accounts, patience, c.attempt(p, proven))
-	if err := h.applyGrant(p, g, err); !errors.Is(err, ErrPass) {
-		return err
-	}
-	c.user = proven
-	if c.user != "" || h.trusted {
-		return nil
-	}
-	allowed := c.broker.config.AllowAnonymous
-	if p.Username != "" {
-		allowed = c.broker.config.IgnoreNames
-	}
-	if allowed() {
-		c.first.login = anonymous{allowed}
-		return nil
-	}
-	if p.Username == "" {
-		c.broker.counters.BadLogins.Add(1)
-		return cause.Anonymous.Err("")
-	}
-	g, err = c.callLoginHook(c.broker.checkPassword, patience, c.attempt(p, ""))
-	return h.applyGrant(p, g, err)
-}
-
-// checkPassword asks Config.Users, in the form of a login hook.
-func (b *Broker) checkPassword(ctx context.Context, a *Attempt) (*Grant, error) {
-	login, err := b.config.Users.Authenticate(ctx, a.Address, a.User, a.Password)
-	return &Grant{Login: login}, err
+// askLogins calls Logins.Authenticate, with enough time for both of its waits.
+func (c *client) askLogins(a *Attempt) (*Grant, error) {
+	return c.callLoginHook(c.broker.config.Logins.Authenticate, 2*a.Patience, a)
 }
 
 var errBarred = cause.Barred.Err("denied by an access rule in users.toml, or by a revocation list")
 
-// isBarred reports whether Config.Access keeps the client out as this user, or as the one that it
+// isBarred reports whether Logins.Access keeps the client out as this user, or as the one that it
 // claimed to be.
 func (c *client) isBarred(user string) bool {
-	denied, trusted := c.broker.config.Access(c.conn, user, c.id, c.address)
-	needsTrust := c.handshake.trusted && (user != "" || !c.broker.config.AllowAnonymous())
+	denied, trusted := c.broker.config.Logins.Access(c.conn, user, c.id, c.address)
+	needsTrust := c.handshake.trusted && (user != "" || !c.broker.config.Logins.AllowsAnonymous())
 	claimed := c.handshake.claimed
 	return c.program == nil &&
 		(denied || needsTrust && !trusted || *claimed != "" && *claimed != user && c.isBarred(*claimed))
@@ -134,8 +88,7 @@ func provenName(conn net.Conn) string {
 	return ""
 }
 
-// ErrPass is returned by Hooks.Authenticate and Config.Accounts to leave the decision to the next
-// source of logins.
+// ErrPass is returned by a hook to leave the decision about a login to Config.Logins.
 var ErrPass = errors.New("the login is left to the next source of users")
 
 // Attempt describes an attempt to log in.
@@ -143,6 +96,12 @@ type Attempt struct {
 	ClientInfo        // ClientInfo.User is the name in the client's certificate, or else the one in CONNECT
 	Certified  bool   // User comes from a client certificate
 	Password   []byte // read-only
+
+	// Patience is how long one wait of Logins.Authenticate, or a step of SCRAM, may take.
+	Patience time.Duration
+	// Trusted is set by Logins.Authenticate if an access rule lets the client in without a password.
+	// The broker disconnects the client when that rule no longer applies.
+	Trusted bool
 
 	// The other fields are for a login with an authentication method, all of whose steps get the
 	// same Attempt.
@@ -156,11 +115,13 @@ type Attempt struct {
 // the client authenticates again.
 type Grant struct {
 	User string // replaces Attempt.User; "" keeps it
+	// Anonymous means that the client has no user, whatever name it has sent.
+	Anonymous bool
 	// NameIsToken means that the client sent a secret token as its user name, so the name must not
 	// be shown.
 	NameIsToken bool
 	// Rules are the client's permissions. If Open is set, any action that no rule matches is
-	// allowed; see users.NewRules. If neither field is set, Config.Permissions decides.
+	// allowed; see users.NewRules. If neither field is set, Logins.Permissions decides.
 	Rules []users.Rule
 	Open  bool
 	// ByClientID means that a hook or user source may give this login other rules under another client id.
@@ -208,7 +169,9 @@ func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 			Address: c.address,
 			Version: byte(c.version),
 		},
-		Certified: proven != "", Password: p.Password,
+		Certified: proven != "",
+		Password:  p.Password,
+		Patience:  loginTimeouts * c.broker.config.ConnectTimeout,
 	}
 }
 
@@ -234,10 +197,16 @@ func (c *client) callLoginHook(
 	switch {
 	case err == nil:
 		g := *cmp.Or(grant, &Grant{})
-		g.User, g.Login = cmp.Or(g.User, a.User), cmp.Or[Login](g.Account, g.Login)
+		if !g.Anonymous {
+			g.User = cmp.Or(g.User, a.User)
+		}
+		g.Login = cmp.Or[Login](g.Account, g.Login)
 		return &g, nil
 	case errors.Is(err, ErrPass), errors.Is(err, ErrContinue), errors.Is(err, errHook):
 		return nil, err
+	case errors.Is(err, ErrAnonymous):
+		c.broker.counters.BadLogins.Add(1)
+		return nil, cause.Anonymous.Err("")
 	case errors.Is(err, ErrBusy):
 		return nil, cause.LoginUnavailable.ErrWithCode(mqtt.QuotaExceeded, "")
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -292,7 +261,7 @@ func (c *client) standing() *standing {
 }
 
 func (c *client) standingOf(g *Grant) (s standing, err error) {
-	s = standing{login: g.Login, rights: cmp.Or[Authorizer](g.Account, c.broker.config.Permissions)}
+	s = standing{login: g.Login, rights: cmp.Or[Authorizer](g.Account, c.broker.config.Logins.Permissions())}
 	s.byClientID = g.ByClientID
 	if g.Account == nil && (g.Rules != nil || g.Open) {
 		s.rights, err = users.NewRules(g.Rules, g.Open)

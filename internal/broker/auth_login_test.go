@@ -38,12 +38,15 @@ func newTown(namesAndPasswords ...string) *town {
 // config is of a broker that lets persistent sessions be made.
 func (t *town) config() broker.Config {
 	return broker.Config{
-		Users: t, Permissions: t, MaxSessionExpiry: time.Hour,
-		AllowAnonymous: func() bool {
-			t.mu.Lock()
-			defer t.mu.Unlock()
-			return t.guests
-		},
+		Logins: &fakeLogins{
+			passwords:   t,
+			permissions: t,
+			allowsAnonymous: func() bool {
+				t.mu.Lock()
+				defer t.mu.Unlock()
+				return t.guests
+			},
+		}, MaxSessionExpiry: time.Hour,
 	}
 }
 
@@ -122,6 +125,7 @@ func as(user, password string) func(*mqtt.Connect) {
 func yes() bool { return true }
 
 func TestLogin(t *testing.T) {
+	open := broker.Config{Logins: &fakeLogins{allowsAnonymous: yes}}
 	for _, c := range []struct {
 		name   string
 		config broker.Config
@@ -130,20 +134,20 @@ func TestLogin(t *testing.T) {
 	}{
 		{"right", broker.Config{}, as("alice", "secret"), []string{"CONNACK 00"}},
 		{"wrong password", broker.Config{}, as("alice", "guess"), []string{"CONNACK 86", "closed"}},
-		{"unknown user", broker.Config{AllowAnonymous: yes}, as("eve", "secret"), []string{"CONNACK 86", "closed"}},
+		{"unknown user", open, as("eve", "secret"), []string{"CONNACK 86", "closed"}},
 		{"anonymous", broker.Config{}, func(*mqtt.Connect) {}, []string{"CONNACK 87", "closed"}},
-		{"allowed anonymous", broker.Config{AllowAnonymous: yes}, func(*mqtt.Connect) {}, []string{"CONNACK 00"}},
-		{"anonymous with an empty name", broker.Config{AllowAnonymous: yes}, as("", "secret"), []string{"CONNACK 00"}},
+		{"allowed anonymous", open, func(*mqtt.Connect) {}, []string{"CONNACK 00"}},
+		{"anonymous with an empty name", open, as("", "secret"), []string{"CONNACK 00"}},
 		{"an empty name", broker.Config{}, as("", ""), []string{"CONNACK 87", "closed"}},
 		{
 			"any name where there are no users",
-			broker.Config{IgnoreNames: yes},
+			broker.Config{Logins: &fakeLogins{ignoresNames: yes}},
 			as("eve", "secret"),
 			[]string{"CONNACK 00"},
 		},
-		{"silence", broker.Config{Silent: yes}, as("alice", "guess"), []string{"closed"}},
+		{"silence", broker.Config{Logins: &fakeLogins{silent: yes}}, as("alice", "guess"), []string{"closed"}},
 	} {
-		c.config.Users = newTown("alice", "secret")
+		loginsOf(&c.config).passwords = newTown("alice", "secret")
 		for _, v := range versions {
 			t.Run(c.name+" "+v.String(), func(t *testing.T) {
 				play(t, c.config, func(k *kit) {
@@ -390,7 +394,7 @@ func TestSubscribeRechecksOnlyItsOwnFilters(t *testing.T) {
 	const many = 200
 	permissions := &counting{Authorizer: allBut()}
 	config := generous
-	config.Permissions = permissions
+	loginsOf(&config).permissions = permissions
 	play(t, config, func(k *kit) {
 		c := k.begin("client", mqtt.V5)
 		var filters []mqtt.Subscription

@@ -25,7 +25,7 @@ const (
 // maxAuthSteps limits the packets that a client may send for one login.
 const maxAuthSteps = 16
 
-// ErrContinue is returned by Hooks.Auth and Config.SCRAM to send Attempt.Reply as a challenge, and
+// ErrContinue is returned by Hooks.Auth and Logins.SCRAM to send Attempt.Reply as a challenge, and
 // be called again with the answer.
 var ErrContinue = errors.New("the login needs another step")
 
@@ -123,7 +123,7 @@ func (c *client) authStep(data []byte) (*Grant, error) {
 // about the latter, too: a program may rely on it to keep clients out.
 func (c *client) callMethod(a *Attempt) (*Grant, error) {
 	config := &c.broker.config
-	hooks, patience := &config.Hooks, loginTimeouts*config.ConnectTimeout
+	hooks := &config.Hooks
 	g, err := c.callLoginHook(hooks.Auth, hooks.Timeout, a)
 	switch {
 	case !errors.Is(err, ErrPass):
@@ -132,15 +132,11 @@ func (c *client) callMethod(a *Attempt) (*Grant, error) {
 		a.User, a.Password = c.exchange.name, a.Data // a new token is checked just as the first one was
 		g, err = c.callLoginHook(hooks.Authenticate, hooks.Timeout, a)
 		if errors.Is(err, ErrPass) {
-			g, err = c.callLoginHook(config.Accounts, patience, a)
-		}
-		if errors.Is(err, ErrPass) {
-			// So that an unknown user's refusal looks like any other.
-			return c.callLoginHook(c.broker.checkPassword, patience, a)
+			return c.askLogins(a)
 		}
 		return g, err
-	case a.Method == methodSCRAM && config.SCRAM != nil:
-		g, err = c.callLoginHook(config.SCRAM, patience, a)
+	case a.Method == methodSCRAM:
+		g, err = c.callLoginHook(config.Logins.SCRAM, a.Patience, a)
 		if err != nil {
 			return nil, err
 		}

@@ -81,7 +81,7 @@ func TestAnIgnoredPasswordEvadesNoQuota(t *testing.T) {
 		return &broker.Grant{}, nil
 	}
 	for method, config := range map[string]broker.Config{
-		"SCRAM-SHA-256": {SCRAM: admit, Hooks: broker.Hooks{Authenticate: admit}},
+		"SCRAM-SHA-256": {Logins: &fakeLogins{scram: admit}, Hooks: broker.Hooks{Authenticate: admit}},
 		"OAUTH2-JWT":    {Hooks: broker.Hooks{Auth: admit}},
 		"own":           {Hooks: broker.Hooks{Auth: admit}},
 	} {
@@ -107,18 +107,19 @@ func withUserInFile(t *testing.T, password string) broker.Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return broker.Config{Accounts: func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	accounts := func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
 		store, err := users.Open(users.Config{UsersFile: path})
 		if err != nil {
 			return nil, err
 		}
 		login, err := store.Authenticate(ctx, a.Address, a.User, a.Password)
 		return &broker.Grant{Login: login}, err
-	}}
+	}
+	return broker.Config{Logins: &fakeLogins{accounts: accounts}}
 }
 
 func TestAllSpellingsOfAUserCountForItsQuota(t *testing.T) {
-	trusting := broker.Config{Access: func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, true }}
+	trusting := broker.Config{Logins: &fakeLogins{access: trustAll}}
 	for _, test := range []struct {
 		config          broker.Config
 		password, shown string
@@ -249,7 +250,7 @@ func TestANewAccessRuleAppliesToTheNameInConnect(t *testing.T) {
 	for _, method := range []string{"", "OAUTH2-JWT"} {
 		var denies atomic.Bool
 		config := granting(&broker.Grant{User: "named by the token"})
-		config.Access = func(_ net.Conn, user, _ string, _ netip.Addr) (bool, bool) {
+		loginsOf(&config).access = func(_ net.Conn, user, _ string, _ netip.Addr) (bool, bool) {
 			return denies.Load() && (user == "bob" || user == ""), false
 		}
 		play(t, config, func(k *kit) {
@@ -279,7 +280,7 @@ func TestAClientAdmittedWithoutAQuorumLearnsWhyItIsRefused(t *testing.T) {
 
 func TestALoginThatWaitsForItsQuotaDoesNotBlockOtherClients(t *testing.T) {
 	config := broker.Config{
-		Readers: 1, Access: func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, true },
+		Readers: 1, Logins: &fakeLogins{access: trustAll},
 	}
 	play(t, config, func(k *kit) {
 		other, p := k.join("other", mqtt.V5), k.dial("p", mqtt.V5)

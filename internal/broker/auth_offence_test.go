@@ -90,9 +90,11 @@ func TestOffences(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			watch := &sheriff{after: 100}
 			play(t, broker.Config{
-				Watch:                 watch,
-				Users:                 newTown("alice", "secret"),
-				Permissions:           reserved,
+				Watch: watch,
+				Logins: &fakeLogins{
+					passwords:   newTown("alice", "secret"),
+					permissions: reserved,
+				},
 				MaxConnectionsPerUser: 1,
 				MaxTopicLength:        100,
 				MaxInflight:           1,

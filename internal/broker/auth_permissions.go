@@ -21,7 +21,7 @@ import (
 // Authorizer decides what a client may do, based on its user name and its client id.
 type Authorizer = users.Rights
 
-// everythingAllowed is the default Authorizer.
+// everythingAllowed is the Authorizer of the embedding program's own clients.
 type everythingAllowed struct{}
 
 func (everythingAllowed) MayPublish(_, _, _ string, _ byte, _ bool) bool { return true }
@@ -98,7 +98,7 @@ func (c *client) mayGet(m *command.Message, queue string) bool {
 }
 
 // UsersChanged applies the current users and permissions to connected clients. Call it after any
-// change to them, or to the results of Config.Access, AllowAnonymous, IgnoreNames and UserLimits.
+// change to them, or to the results of Logins.Access, AllowsAnonymous, IgnoresNames and UserLimits.
 // Clients whose login has become invalid are disconnected (0x87). Publishes and new subscriptions
 // are always checked; from now on deliveries for older subscriptions are checked too. It does not
 // block. If it is called on the goroutine that applies ordered commands, it takes effect at the

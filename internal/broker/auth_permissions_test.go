@@ -66,7 +66,7 @@ func playWithWorker(t *testing.T, rules *users.Rules, script func(k *kit, pub *p
 	account := &changing{Authorizer: rules}
 	account.now.Store(rules)
 	config := withQueues(broker.Config{MaxSessionExpiry: time.Hour})
-	config.Accounts = func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	loginsOf(&config).accounts = func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
 		if a.ID != "worker" {
 			return nil, broker.ErrPass
 		}
@@ -205,7 +205,7 @@ func TestPermissionsAgreeWithTheUserMayCommand(t *testing.T) {
 			t.Fatal(err)
 		}
 		var config broker.Config
-		config.Accounts = func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+		loginsOf(&config).accounts = func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
 			if a.ID != "c" {
 				return nil, broker.ErrPass
 			}
@@ -241,12 +241,13 @@ type lenient struct {
 func (l *lenient) DropsDeniedWill() bool { return l.drops }
 
 func TestAnAccountMayHaveADeniedWillDropped(t *testing.T) {
-	config := broker.Config{Accounts: func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	accounts := func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
 		if a.ID == "hub" {
 			return nil, broker.ErrPass
 		}
 		return &broker.Grant{Account: &lenient{changing{Authorizer: reserved}, a.ID == "lenient"}}, nil
-	}}
+	}
+	config := broker.Config{Logins: &fakeLogins{accounts: accounts}}
 	with := func(name string) func(*mqtt.Connect) {
 		return func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: name} }
 	}

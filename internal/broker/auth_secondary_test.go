@@ -25,7 +25,7 @@ func TestASecondaryConnectionIsToldOfRulesByClientID(t *testing.T) {
 
 	var rules atomic.Pointer[users.Rules]
 	config := usual
-	config.Permissions = users.Live(func(string) *users.Rules { return rules.Load() })
+	loginsOf(&config).permissions = users.Live(func(string) *users.Rules { return rules.Load() })
 
 	filters := map[string]bool{"#": true, "+/a/orders": true, "own/a": true, "open/#": false, "other/#": false}
 	for filter, told := range filters {
@@ -54,7 +54,7 @@ func TestASecondaryConnectionIsToldOfRulesByClientID(t *testing.T) {
 func TestASecondaryConnectionIsToldOfALostPermission(t *testing.T) {
 	var rules atomic.Pointer[users.Rules]
 	config := usual
-	config.Permissions = users.Live(func(string) *users.Rules { return rules.Load() })
+	loginsOf(&config).permissions = users.Live(func(string) *users.Rules { return rules.Load() })
 
 	filters := map[string]bool{
 		"$queue/q/lost/#": true, "lost/#": true, "$foxmq/presence/#": true,
@@ -80,7 +80,7 @@ func TestASecondaryConnectionIsToldOfALostPermission(t *testing.T) {
 
 func TestASecondaryWorkerIsToldIfItMayNotRejoin(t *testing.T) {
 	config := usual
-	config.Permissions = users.Live(func(string) *users.Rules { return only(reads("t")) })
+	loginsOf(&config).permissions = users.Live(func(string) *users.Rules { return only(reads("t")) })
 	playAgreement(t, config, func(k *kit) {
 		k.operate(&command.SetQueue{Name: "q", Filter: "t"})
 		worker := k.join("worker", mqtt.V5, asSecondary).work("$queue/q")
@@ -97,7 +97,7 @@ func TestASecondaryWorkerIsToldIfItMayNotRejoin(t *testing.T) {
 func TestASuspendedDurableWorkerIsToldOfItsLostPermission(t *testing.T) {
 	var rules atomic.Pointer[users.Rules]
 	config := usual
-	config.Permissions = users.Live(func(string) *users.Rules { return rules.Load() })
+	loginsOf(&config).permissions = users.Live(func(string) *users.Rules { return rules.Load() })
 	posts := users.Rule{Allow: true, Publish: true, Filter: "t"}
 
 	playAgreement(t, config, func(k *kit) {
@@ -128,7 +128,7 @@ func TestASuspendedDurableWorkerIsToldOfItsLostPermission(t *testing.T) {
 
 func TestADurableWorkerIsToldIfItMayNotRejoin(t *testing.T) {
 	config := usual
-	config.Permissions = users.Live(func(string) *users.Rules { return only(reads("t")) })
+	loginsOf(&config).permissions = users.Live(func(string) *users.Rules { return only(reads("t")) })
 
 	playAgreement(t, config, func(k *kit) {
 		k.operate(&command.SetQueue{Name: "q", Filter: "t"})

@@ -100,8 +100,7 @@ func (c *client) willCheck(cmd *command.Connect) *command.WillCheck {
 	}
 
 	// A secret name must stay out of the state, unless that has it already as a cluster user.
-	rules := c.broker.config.ClusterRules
-	hidden := !users.Same(cmd.User, normal) && (rules == nil || rules(normal) == nil)
+	hidden := !users.Same(cmd.User, normal) && c.broker.config.Logins.ClusterRules(normal) == nil
 	byCluster := c.followsCluster() && !hidden
 	source, byFile := c.followsFile()
 	if !byCluster && !byFile {
@@ -130,7 +129,7 @@ func (c *client) willCheck(cmd *command.Connect) *command.WillCheck {
 // no effect yet.
 func (h *handshake) judgeWillAgain(a *admission) (denied bool) {
 	c, w := h.client, h.client.first.will
-	if a.command.WillRules == nil || c.broker.config.ClusterRules == nil {
+	if a.command.WillRules == nil {
 		return false
 	}
 

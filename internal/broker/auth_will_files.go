@@ -55,7 +55,7 @@ func (c *client) followsFile() (source string, follows bool) {
 	return "", follows
 }
 
-// FilesChanged is UsersChanged for a change that may include Config.RuleFiles.
+// FilesChanged is UsersChanged for a change that may include Logins.RuleFiles.
 func (b *Broker) FilesChanged() {
 	b.UsersChanged()
 	b.reviews.fileChanged.Raise()
@@ -74,7 +74,7 @@ type fileReviewer struct {
 
 // followFiles reviews wills when the files change or a node leaves, until ctx ends.
 func (b *Broker) followFiles(ctx context.Context) {
-	r := &fileReviewer{broker: b, files: b.config.RuleFiles}
+	r := &fileReviewer{broker: b, files: b.config.Logins.RuleFiles()}
 	if r.files == nil {
 		return
 	}
@@ -194,7 +194,7 @@ func (r *fileReviewer) denies(judge willJudge, w replica.CheckedWill) bool {
 			return false
 		}
 	}
-	if !w.Check.NotCluster && r.broker.config.ClusterRules(w.User) != nil {
+	if !w.Check.NotCluster && r.broker.config.Logins.ClusterRules(w.User) != nil {
 		return false
 	}
 

@@ -35,7 +35,7 @@ func TestAMemberJudgesOnlyWillsOfAbsentNodesThatHadItsFiles(t *testing.T) {
 	const shared, foreign, changed = 1, 2, 3
 	files := &closedFiles{}
 	files.checksum.Store(shared)
-	config := broker.Config{RuleFiles: files, ClusterRules: func(string) *users.Rules { return nil }}
+	config := broker.Config{Logins: &fakeLogins{ruleFiles: files}}
 
 	playAgreement(t, config, func(k *kit) {
 		expectWills := func(want string) {
@@ -77,9 +77,10 @@ func restartWithNewFiles(t *testing.T, away bool) {
 	caughtUp := make(chan struct{})
 	close(caughtUp)
 	config := broker.Config{
-		RuleFiles:    files,
-		ClusterRules: func(string) *users.Rules { return nil },
-		CaughtUp:     func() <-chan struct{} { return caughtUp },
+		Logins: &fakeLogins{
+			ruleFiles: files,
+		},
+		CaughtUp: func() <-chan struct{} { return caughtUp },
 	}
 
 	playAgreement(t, config, func(k *kit) {

@@ -41,9 +41,9 @@ func (b *Broker) rulesVersion() *command.RulesVersion {
 	return &command.RulesVersion{}
 }
 
-// entryChanged passes an entry to Config.Entries, and returns its result.
+// entryChanged passes an entry to Logins.EntryChanged, and returns its result.
 func (d *dispatcher) entryChanged(e *effect.KeyValue) (usersChanged bool) {
-	usersChanged = d.broker.config.Entries(e)
+	usersChanged = d.broker.config.Logins.EntryChanged(e)
 	d.reviews.known.Store(new(keyvalue.VersionAfter(*d.broker.rulesVersion(), e)))
 	return usersChanged
 }
@@ -51,7 +51,7 @@ func (d *dispatcher) entryChanged(e *effect.KeyValue) (usersChanged bool) {
 // requestWillReview is called when a command of this node has changed an entry.
 func (d *dispatcher) requestWillReview(e *effect.KeyValue) {
 	name, isUser := strings.CutPrefix(e.Key, command.UserSpace)
-	if !isUser || d.broker.config.ClusterRules == nil {
+	if !isUser {
 		return
 	}
 
@@ -124,7 +124,7 @@ func (h *handshake) reviewOldWill() {
 	c, b := h.client, h.client.broker
 	_, inCluster := c.first.login.(*replicated.Login)
 	mayHaveOne := c.isCertifiedUser() || inCluster && c.first.will != nil
-	if !mayHaveOne || b.config.ClusterRules == nil || !b.supports(level.DeniedWills) {
+	if !mayHaveOne || !b.supports(level.DeniedWills) {
 		return
 	}
 
@@ -155,7 +155,7 @@ type willJudge struct {
 }
 
 func (j willJudge) denies(w replica.CheckedWill) bool {
-	rules := j.owner.broker.config.ClusterRules(w.User)
+	rules := j.owner.broker.config.Logins.ClusterRules(w.User)
 	return rules != nil && !w.Check.NotCluster && j.deniesBy(rules, w)
 }
 

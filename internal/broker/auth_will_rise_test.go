@@ -21,7 +21,7 @@ func TestAWillFromBeforeTheRiseIsDroppedIfItIsDenied(t *testing.T) {
 			return allBut(users.Rule{Publish: true, Filter: "denied", Allow: !denied.Load()}).(*users.Rules)
 		}
 
-		play(t, broker.Config{Permissions: users.Live(rules), Level: present.Load}, func(k *kit) {
+		play(t, broker.Config{Logins: &fakeLogins{permissions: users.Live(rules)}, Level: present.Load}, func(k *kit) {
 			sub := k.join("sub", mqtt.V5)
 			sub.subscribe("#")
 			ids := []string{"denied", "permitted"}

@@ -3,8 +3,6 @@ package broker_test
 import (
 	"context"
 	"errors"
-	"net"
-	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -33,11 +31,13 @@ func willsConfig() broker.Config {
 		return allBut(users.Rule{Publish: true, Filter: "denied", Allow: !changed.Load()}).(*users.Rules)
 	}
 	config := broker.Config{
-		ClusterRules: rules,
-		Entries:      func(*effect.KeyValue) bool { return !changed.Swap(true) },
-		Access:       func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, true },
-		Accounts: func(context.Context, *broker.Attempt) (*broker.Grant, error) {
-			return &broker.Grant{Account: certifiedUser{rules}}, nil
+		Logins: &fakeLogins{
+			clusterRules: rules,
+			entries:      func(*effect.KeyValue) bool { return !changed.Swap(true) },
+			access:       trustAll,
+			accounts: func(context.Context, *broker.Attempt) (*broker.Grant, error) {
+				return &broker.Grant{Account: certifiedUser{rules}}, nil
+			},
 		},
 	}
 	config.Hooks.Publish = func(_ context.Context, _ *broker.ClientInfo, m *command.Message) error {
@@ -195,10 +195,10 @@ func TestAVisitWhoseWillIsDiscardedAwaitsNoVerdict(t *testing.T) {
 
 func TestAChangeIsNotConfirmedBeforeItsWillsAreGone(t *testing.T) {
 	var stream *fakeStream
-	config := broker.Config{ClusterRules: func(string) *users.Rules {
+	config := broker.Config{Logins: &fakeLogins{clusterRules: func(string) *users.Rules {
 		stream.freeze()
 		return &users.Rules{}
-	}}
+	}}}
 	playAgreement(t, config, func(k *kit) {
 		stream = k.stream
 		defer stream.resume()
@@ -246,7 +246,7 @@ func TestAnOldLevelWithholdsAWillWhileItIsDenied(t *testing.T) {
 	}
 	will := func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "w"} }
 
-	play(t, broker.Config{Permissions: users.Live(rules)}, func(k *kit) {
+	play(t, broker.Config{Logins: &fakeLogins{permissions: users.Live(rules)}}, func(k *kit) {
 		sub := k.join("sub", mqtt.V5)
 		sub.subscribe("#")
 		early := k.join("early", mqtt.V5, will)

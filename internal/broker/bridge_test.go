@@ -59,7 +59,7 @@ func TestABridgesState(t *testing.T) {
 // What a bridge may not publish does not keep back what comes behind it.
 func TestADeniedPublishDoesNotDisconnectABridge(t *testing.T) {
 	config := generous
-	config.Permissions = reserved
+	loginsOf(&config).permissions = reserved
 	for _, clean := range []bool{true, false} {
 		play(t, config, func(k *kit) {
 			watcher := k.join("watcher", mqtt.V311)

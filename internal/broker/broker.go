@@ -134,8 +134,8 @@ func New(config Config) (*Broker, error) {
 		waiting:   waitingPublishes{byID: map[string]*waitingPublisher{}},
 		onMatch:   b.match,
 	}
-	if config.RuleFiles != nil {
-		b.reviews.files.Store(config.RuleFiles.Checksum())
+	if files := config.Logins.RuleFiles(); files != nil {
+		b.reviews.files.Store(files.Checksum())
 	}
 	return b, nil
 }

@@ -125,7 +125,7 @@ func newClient(b *Broker, conn net.Conn) *client {
 	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns, turnKey)
 
 	c.program = programOf(conn)
-	c.first.rights = b.config.Permissions
+	c.first.rights = b.config.Logins.Permissions()
 	if c.program != nil {
 		c.first.rights = everythingAllowed{}
 	}

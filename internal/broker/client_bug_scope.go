@@ -13,7 +13,7 @@ const internalPath = "github.com/foxmq/foxmq/internal/"
 // clientCode has the packages whose functions change only what belongs to one client, apart from
 // sharedCode. All other packages in internal count as shared.
 var clientCode = []string{
-	"broker", "mqtt", "users.", "history.",
+	"broker", "mqtt", "login.", "users.", "history.",
 	"listener/websocket.", "listener/quic.(*Conn)", "listener/inproc.",
 	"cluster/level.", "cluster/trust.", "replica/command.", "replica/effect.", "replica/leaf.",
 	"util/codec.", "util/container.", "util/pace.",

@@ -99,12 +99,18 @@ func countLocks(body *ast.BlockStmt) (locks, deferredUnlocks int) {
 	return locks, deferredUnlocks
 }
 
+// idleLogins answers the only question that a client without a CONNECT asks.
+type idleLogins struct{ Logins }
+
+func (idleLogins) Permissions() Authorizer { return nil }
+
 // newIdleClient returns a client that nobody serves.
 func newIdleClient(t *testing.T) *client {
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { ours.Close() })
 
-	b := &Broker{config: Config{}.withDefaults(), stopwatch: clock.NewStopwatch(), turns: fair.NewTurns(1, 1)}
+	config := Config{Logins: idleLogins{}}.withDefaults()
+	b := &Broker{config: config, stopwatch: clock.NewStopwatch(), turns: fair.NewTurns(1, 1)}
 	b.limits.Store(&b.config)
 	c := newClient(b, theirs)
 	c.id = "victim"

@@ -34,12 +34,12 @@ func (lenientAccount) DropsDeniedWill() bool { return true }
 
 // granting returns a config in which all logins get a grant, or all fail if that is nil.
 func granting(g *broker.Grant) broker.Config {
-	return broker.Config{Accounts: func(context.Context, *broker.Attempt) (*broker.Grant, error) {
+	return broker.Config{Logins: &fakeLogins{accounts: func(context.Context, *broker.Attempt) (*broker.Grant, error) {
 		if g == nil {
 			return nil, errors.New("wrong")
 		}
 		return g, nil
-	}}
+	}}}
 }
 
 func TestACredentialInANameIsNotLogged(t *testing.T) {

@@ -177,7 +177,7 @@ func TestAProgramIsToldWhatATakeoverLost(t *testing.T) {
 // TestTopicsOfPrograms: only programs publish below $foxmq/, where they settle among themselves who
 // is served.
 func TestTopicsOfPrograms(t *testing.T) {
-	play(t, broker.Config{AllowAnonymous: func() bool { return true }}, func(k *kit) {
+	play(t, broker.Config{Logins: &fakeLogins{allowsAnonymous: func() bool { return true }}}, func(k *kit) {
 		program, conn := k.embed("$foxmq/pub")
 		program.gets("CONNACK 00")
 		program.publish("$foxmq/durable/x", "", 1, 1)

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
-	"net/netip"
 	"time"
 
 	"go.uber.org/zap"
@@ -22,7 +20,6 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/keyvalue"
 	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/unordered"
-	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
@@ -74,21 +71,9 @@ type Mesh interface {
 
 // Config configures a Broker. New replaces zero fields by their defaults.
 type Config struct {
-	Stream Stream        // required
-	State  State         // required
-	Users  Authenticator // required
-	// Accounts decides about a login if Hooks.Authenticate is nil or returns ErrPass. Its results
-	// mean the same as that hook's results. It has the same time limit as Users; see
-	// ConnectTimeout. If it is nil, Users checks those logins.
-	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
-	// SCRAM runs a step of SCRAM-SHA-256, as Hooks.Auth does for other methods. Its grant has a
-	// Login or an Account. Nil refuses the method.
-	SCRAM func(ctx context.Context, a *Attempt) (*Grant, error)
-	// Access reports whether a client is refused whatever its credentials, or needs no password;
-	// nil means neither. It must not block.
-	Access func(conn net.Conn, user, clientID string, from netip.Addr) (denied, trusted bool)
-	// Permissions decides what a user may do; nil allows everything.
-	Permissions Authorizer
+	Stream Stream // required
+	State  State  // required
+	Logins Logins // required
 	// Watch blocks addresses after too many offences, such as invalid packets or wrong passwords;
 	// nil blocks none.
 	Watch Watch
@@ -129,10 +114,6 @@ type Config struct {
 	Tracer *trace.Tracer
 	Alone  func() bool // reports whether this is the only node; nil means no
 	Log    *zap.Logger // nil logs nothing
-	// Entries is called on the apply goroutine with every key-value entry of the state at the
-	// start, and then with each change. It must not block. If it returns true, the broker calls
-	// Broker.UsersChanged after the current batch of applied commands. It may be nil.
-	Entries func(*effect.KeyValue) (usersChanged bool)
 	// NamesUsers reports whether the machine level is high enough for Connect commands to carry the
 	// user name; nil means no.
 	NamesUsers func() bool
@@ -146,15 +127,6 @@ type Config struct {
 	// ClusterIndex returns the highest index that a correct member is known to have applied. It must
 	// not block, and may be nil.
 	ClusterIndex func() uint64
-	// ClusterRules returns the rules that the cluster has for a user, or nil.
-	// It must not block, and may be nil.
-	ClusterRules func(user string) *users.Rules
-	// RuleFiles lets the broker judge wills that have no connection here. It may be nil, and needs
-	// ClusterRules.
-	RuleFiles RuleFiles
-	// ExactNames reports whether a source or a certificate may take two spellings of a name for two
-	// users; nil means no.
-	ExactNames func() bool
 	// Receipts answers requests for receipts, which prove that a message was ordered; nil
 	// refuses them.
 	Receipts *receipt.Issuer
@@ -169,12 +141,6 @@ type Config struct {
 	// it unchanged.
 	BanEnd func(int64) time.Time
 
-	// AllowAnonymous reports whether clients without a user name may connect; nil means no. It is
-	// called at every CONNECT.
-	AllowAnonymous func() bool
-	// IgnoreNames reports whether the user name in CONNECT is ignored and the client is treated as
-	// anonymous. That is the case when no users are configured. Nil means no.
-	IgnoreNames func() bool
 	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), once the
 	// state machine's level is level.BoundClientIDs or higher.
 	BindClientIDs bool
@@ -189,8 +155,6 @@ type Config struct {
 	// Sparkplug retains the birth messages of Sparkplug B below topic.CertificatePrefix, once the
 	// level is level.Sparkplug or higher.
 	Sparkplug bool
-	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
-	Silent func() bool
 
 	// ConnectTimeout limits three waits: for CONNECT to arrive, for CONNECT to be ordered (reason
 	// code 0x88), and for a publish to find room in a stream that does not move (0x97). A login may
@@ -225,8 +189,6 @@ type Config struct {
 	// MaxConnections limits open connections, including those without CONNECT. Further ones are
 	// closed at once. Default 100,000.
 	MaxConnections int
-	// UserLimits returns a user's current limits on this node; nil means none.
-	UserLimits func(user string) UserLimits
 	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit.
 	// Further clients are refused (0x97). 0 means no limit, the default.
 	MaxConnectionsPerUser int
@@ -306,15 +268,10 @@ func (c Config) withDefaults() Config {
 	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 32<<20)
 	c.MaxQueuedBytesTotal = cmp.Or(c.MaxQueuedBytesTotal, 1<<30)
 	c.Log = cmp.Or(c.Log, zap.NewNop())
-	for _, f := range []*func() bool{
-		&c.AllowAnonymous, &c.IgnoreNames, &c.Silent, &c.Alone, &c.NamesUsers, &c.ExactNames,
-	} {
+	for _, f := range []*func() bool{&c.Alone, &c.NamesUsers} {
 		if *f == nil {
 			*f = func() bool { return false }
 		}
-	}
-	if c.Access == nil {
-		c.Access = func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, false }
 	}
 	if c.Trust == nil {
 		c.Trust = func() *replica.Trust { return nil }
@@ -322,18 +279,14 @@ func (c Config) withDefaults() Config {
 	if c.Node == nil {
 		c.Node = func() int { return 0 }
 	}
-	if c.Entries == nil {
-		c.Entries = func(*effect.KeyValue) bool { return false }
-	}
 	c.Watch = cmp.Or[Watch](c.Watch, noWatch{})
-	c.Permissions = cmp.Or[Authorizer](c.Permissions, everythingAllowed{})
 	return c
 }
 
 // validate checks a Config whose defaults have been filled in.
 func (c *Config) validate() error {
-	if c.Stream == nil || c.State == nil || c.Users == nil {
-		return errors.New("broker: stream, state and users are required")
+	if c.Stream == nil || c.State == nil || c.Logins == nil {
+		return errors.New("broker: stream, state and logins are required")
 	}
 	for _, f := range []struct {
 		name  string

@@ -314,7 +314,7 @@ var lateRefusals = map[mqtt.ReasonCode]mqtt.ReasonCode{
 }
 
 // refuse answers CONNECT with the error's reason code and starts to close the connection. It sends
-// no answer if Config.Silent is on, the protocol is unknown, the answer exceeds the client's
+// no answer if Logins.Silent is true, the protocol is unknown, the answer exceeds the client's
 // Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
 func (c *client) refuse(err error) {
 	c.broker.counters.RefusedConnects.Add(1)
@@ -330,7 +330,7 @@ func (c *client) refuse(err error) {
 		c.closeForError(err, lateRefusals[answer.Code])
 	}
 
-	if answer != nil && (c.version == 0 || c.broker.config.Silent()) {
+	if answer != nil && (c.version == 0 || c.broker.config.Logins.Silent()) {
 		answer = nil
 	}
 	c.outbox.refuse(err, answer)

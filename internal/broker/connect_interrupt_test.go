@@ -20,7 +20,7 @@ func TestAnInterruptedHandshakeIsAnswered(t *testing.T) {
 			for quiet, want := range map[bool][]string{false: {c.answer, "closed"}, true: {"closed"}} {
 				grant := &broker.Grant{}
 				config := granting(grant)
-				config.Silent = func() bool { return quiet }
+				loginsOf(&config).silent = func() bool { return quiet }
 
 				play(t, config, func(k *kit) {
 					grant.Expires = time.Now().Add(time.Second)

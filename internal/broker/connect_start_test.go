@@ -17,7 +17,7 @@ func playStart(t *testing.T, script func(k *kit, catchUp func())) {
 	var caughtUp chan struct{}
 	var known atomic.Bool
 	config := broker.Config{ConnectTimeout: 10 * time.Second, CaughtUp: func() <-chan struct{} { return caughtUp }}
-	config.Accounts = func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	loginsOf(&config).accounts = func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
 		if !known.Load() {
 			t.Error("a login is judged before the node has caught up")
 		}

@@ -19,7 +19,7 @@ import (
 func TestDeletingAUsersEntryClosesItsClients(t *testing.T) {
 	town := newTown("alice", "a")
 	config := town.config()
-	config.Entries = func(e *effect.KeyValue) (usersChanged bool) {
+	loginsOf(&config).entries = func(e *effect.KeyValue) (usersChanged bool) {
 		if len(e.Value) > 0 {
 			return false
 		}
@@ -58,9 +58,11 @@ func TestDeletingAUsersEntryClosesItsClients(t *testing.T) {
 func TestABatchOfEntriesRechecksEachClientOnce(t *testing.T) {
 	var checks atomic.Int64
 	config := broker.Config{
-		Users:          nobody{},
-		AllowAnonymous: func() bool { checks.Add(1); return true },
-		Entries:        func(*effect.KeyValue) bool { return true },
+		Logins: &fakeLogins{
+			passwords:       nobody{},
+			allowsAnonymous: func() bool { checks.Add(1); return true },
+			entries:         func(*effect.KeyValue) bool { return true },
+		},
 	}
 	play(t, config, func(k *kit) {
 		k.join("client", mqtt.V5)

@@ -30,9 +30,9 @@ import (
 // are not affected, and Run does not wait for the function.
 type Hooks struct {
 	// Authenticate decides about every login that Auth does not, including anonymous clients and
-	// those with a certificate. A nil Grant means the permissions and limits in Config. ErrPass
-	// leaves the decision to Config; any other error refuses the client, with the reason code if it
-	// is an *mqtt.Error.
+	// those with a certificate. A nil Grant means the permissions and limits of Config.Logins.
+	// ErrPass leaves the decision to Config.Logins; any other error refuses the client, with the reason
+	// code if it is an *mqtt.Error.
 	Authenticate func(ctx context.Context, a *Attempt) (*Grant, error)
 	// Auth runs a step of an authentication method. It returns ErrContinue, or a result as
 	// Authenticate does.

@@ -3,9 +3,7 @@ package broker_test
 import (
 	"bufio"
 	"context"
-	"errors"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -61,8 +59,9 @@ func (s *fakeStream) serve(t testing.TB, config broker.Config) *broker.Broker {
 	t.Helper()
 	config.Stream, config.State = s, s
 	config.Trust = s.trust.Load
-	if config.Users == nil {
-		config.Users, config.AllowAnonymous = nobody{}, func() bool { return true }
+	if logins := loginsOf(&config); logins.passwords == nil {
+		logins.passwords = nobody{}
+		logins.allowsAnonymous = yes
 	}
 	b, err := broker.New(config)
 	if err != nil {
@@ -75,12 +74,6 @@ func (s *fakeStream) serve(t testing.TB, config broker.Config) *broker.Broker {
 		s.history.Resume(s.machine)
 	}
 	return b
-}
-
-type nobody struct{}
-
-func (nobody) Authenticate(context.Context, netip.Addr, string, []byte) (broker.Login, error) {
-	return nil, errors.New("nobody is known")
 }
 
 // peer is a client without any cleverness of its own.

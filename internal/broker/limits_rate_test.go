@@ -289,7 +289,7 @@ func TestNoPingIsAnsweredBehindAPacketThatEndsTheConnection(t *testing.T) {
 		{mqtt.V5, &mqtt.Publish{Topic: "a", TopicAlias: 1000}, 0},
 		{mqtt.V5, &mqtt.Disconnect{}, 0},
 	} {
-		playAgreement(t, broker.Config{MaxPublishRate: 2, Permissions: reserved}, func(k *kit) {
+		playAgreement(t, broker.Config{MaxPublishRate: 2, Logins: &fakeLogins{permissions: reserved}}, func(k *kit) {
 			p := k.join("p", c.version, aliveFor(4))
 			p.upload(30, 0)
 			p.send(c.packet, &mqtt.Pingreq{})
@@ -304,7 +304,8 @@ func TestNoPingIsAnsweredBehindAPacketThatEndsTheConnection(t *testing.T) {
 func TestAPingIsAnsweredBehindADroppedPublish(t *testing.T) {
 	for _, name := range []string{"private", "a\r"} {
 		for drop, pings := range map[bool]int{false: 0, true: 1} {
-			config := broker.Config{MaxPublishRate: 2, Permissions: reserved, StrictText: true, DropDenied: drop}
+			config := broker.Config{MaxPublishRate: 2, StrictText: true, DropDenied: drop}
+			loginsOf(&config).permissions = reserved
 			play(t, config, func(k *kit) {
 				p := k.join("p", mqtt.V311, aliveFor(4))
 				p.upload(30, 0)

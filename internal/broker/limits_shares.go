@@ -72,7 +72,7 @@ func (b *Broker) reservedConnections(limit int64) int64 {
 
 // IgnoresNames reports whether a client counts as anonymous whatever user its CONNECT names.
 func (b *Broker) IgnoresNames() bool {
-	return b.config.Hooks.Authenticate == nil && b.config.Hooks.Auth == nil && b.config.IgnoreNames()
+	return b.config.Hooks.Authenticate == nil && b.config.Hooks.Auth == nil && b.config.Logins.IgnoresNames()
 }
 
 // await takes n units of a pool as soon as the user's share allows it. If ctx ends first, it
@@ -126,16 +126,14 @@ func (b *Broker) Holdings() ([]Holding, error) {
 	return list, nil
 }
 
-// limitsOf returns a user's limits. Limits granted at login override Config.UserLimits, which
+// limitsOf returns a user's limits. Limits granted at login override Logins.UserLimits, which
 // overrides MaxConnectionsPerUser. Clients without a user have no limits.
 func (b *Broker) limitsOf(user string, granted UserLimits) *UserLimits {
-	var said UserLimits
 	if user == "" {
-		return &said
+		return &UserLimits{}
 	}
-	if b.limits.Load().UserLimits != nil {
-		said = b.limits.Load().UserLimits(user)
-	}
+
+	said := b.config.Logins.UserLimits(user)
 	return &UserLimits{
 		Connections:  cmp.Or(granted.Connections, said.Connections, b.limits.Load().MaxConnectionsPerUser),
 		PublishRate:  cmp.Or(granted.PublishRate, said.PublishRate),

@@ -118,7 +118,7 @@ func TestPassingConnectionsLeaveTheReserve(t *testing.T) {
 }
 
 func TestANodeWithoutUsersKeepsNoConnections(t *testing.T) {
-	play(t, broker.Config{MaxConnections: 100, IgnoreNames: yes}, func(k *kit) {
+	play(t, broker.Config{MaxConnections: 100, Logins: &fakeLogins{ignoresNames: yes}}, func(k *kit) {
 		for i := range 100 {
 			k.join(fmt.Sprint(i), mqtt.V5)
 		}

@@ -164,7 +164,7 @@ func TestReadingPausesForAClientThatIgnoresItsAnswers(t *testing.T) {
 }
 
 func TestRefusalsThatAreNotReadAreBounded(t *testing.T) {
-	play(t, broker.Config{Permissions: reserved}, func(k *kit) {
+	play(t, broker.Config{Logins: &fakeLogins{permissions: reserved}}, func(k *kit) {
 		p := k.join("flood", mqtt.V5)
 		p.set(func() { p.deaf = true })
 		for range 100_000 {
@@ -286,7 +286,7 @@ func TestTheLongestClientIDs(t *testing.T) {
 // information: none of the answers may explain itself [MQTT-3.1.2-29]. To one that asked for
 // response information nothing is promised, for there is no part of the topics that is its own.
 func TestExplanationsAreLeftOutOnRequest(t *testing.T) {
-	play(t, broker.Config{Permissions: reserved}, func(k *kit) {
+	play(t, broker.Config{Logins: &fakeLogins{permissions: reserved}}, func(k *kit) {
 		p := k.dial("terse", mqtt.V5)
 		p.connect(func(c *mqtt.Connect) { c.NoProblemInfo, c.RequestResponseInfo = true, true })
 		p.gets("CONNACK 00")

@@ -100,7 +100,7 @@ func (o *outbox) appendResults(dst []byte) []byte {
 func (o *outbox) appendInterruption(dst []byte, why *cause.Cause) []byte {
 	c := o.client
 	refusal := mqtt.Connack{Code: interruptionCode(why)}
-	if refusal.Code == 0 || !c.handshake.connectRead.Load() || c.broker.config.Silent() {
+	if refusal.Code == 0 || !c.handshake.connectRead.Load() || c.broker.config.Logins.Silent() {
 		return dst
 	}
 

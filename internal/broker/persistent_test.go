@@ -645,7 +645,7 @@ func TestPubrelDoesNotWaitForTheReceiveMaximum(t *testing.T) {
 func TestARepeatedPublishIsNotRefused(t *testing.T) {
 	permissions := &struct{ broker.Authorizer }{allBut()}
 	config := generous
-	config.Permissions = permissions
+	loginsOf(&config).permissions = permissions
 	play(t, config, func(k *kit) {
 		sub := k.join("sub", mqtt.V5)
 		sub.subscribe("#")

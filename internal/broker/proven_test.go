@@ -29,7 +29,7 @@ func (a asUser) MayPublish(user, _, _ string, _ byte, _ bool) bool { *a.user = u
 // password rules.
 func TestProvenName(t *testing.T) {
 	var asked string
-	config := broker.Config{Permissions: asUser{allBut(), &asked}, Users: nobody{}}
+	config := broker.Config{Logins: &fakeLogins{permissions: asUser{allBut(), &asked}, passwords: nobody{}}}
 	for name, want := range map[string]string{"alice": "CONNACK 00", "": "CONNACK 86"} {
 		play(t, config, func(k *kit) {
 			ours, theirs := net.Pipe()

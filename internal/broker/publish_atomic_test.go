@@ -96,7 +96,8 @@ func TestOneRefusalRefusesAWholeAtomicPublish(t *testing.T) {
 	rules := only(reads("k/#"),
 		users.Rule{Allow: true, Publish: true, Filter: "k/#"},
 		users.Rule{Allow: true, Publish: true, Filter: "spBv1.0/#"})
-	config := broker.Config{Permissions: rules, Hooks: broker.Hooks{Publish: hook}, Admit: admit, Sparkplug: true}
+	config := broker.Config{Hooks: broker.Hooks{Publish: hook}, Admit: admit, Sparkplug: true}
+	loginsOf(&config).permissions = rules
 
 	playAgreement(t, config, func(k *kit) {
 		p := k.join("p", mqtt.V5)

@@ -221,7 +221,7 @@ func TestARepetitionGetsThePositionOfTheFirstMessage(t *testing.T) {
 
 func TestANodeDoesNotRefuseARepetition(t *testing.T) {
 	config := broker.Config{
-		Permissions: only(reads("#"), users.Rule{Allow: true, Publish: true, Filter: "k/+"}),
+		Logins: &fakeLogins{permissions: only(reads("#"), users.Rule{Allow: true, Publish: true, Filter: "k/+"})},
 		Admit: func(m *command.Message) (mqtt.ReasonCode, bool) {
 			return mqtt.QuotaExceeded, m.Topic != "k/backlog"
 		},
@@ -253,7 +253,7 @@ func TestANodeDoesNotRefuseARepetition(t *testing.T) {
 // packet identifier.
 func TestAnUnorderedRepetitionIsCompleted(t *testing.T) {
 	rules := only(users.Rule{Allow: true, Publish: true, Filter: "k"})
-	playAgreement(t, broker.Config{Permissions: rules}, func(k *kit) {
+	playAgreement(t, broker.Config{Logins: &fakeLogins{permissions: rules}}, func(k *kit) {
 		for _, p := range []*peer{k.join("local", mqtt.V5), k.join("persistent", mqtt.V5, resuming)} {
 			p.store("k", "v", 1, "once=a")
 			p.take()
@@ -270,7 +270,7 @@ func TestAnUnorderedRepetitionIsCompleted(t *testing.T) {
 func TestResults(t *testing.T) {
 	rules := only(reads("k"), users.Rule{Allow: true, Publish: true, Filter: "k"},
 		users.Rule{Allow: true, Publish: true, Filter: "blind"})
-	playAgreement(t, broker.Config{Permissions: rules}, func(k *kit) {
+	playAgreement(t, broker.Config{Logins: &fakeLogins{permissions: rules}}, func(k *kit) {
 		p := k.join("p", mqtt.V5, func(c *mqtt.Connect) { c.NoProblemInfo = true })
 		p.subscribe("$foxmq/result")
 		result := func(json, properties string) string {

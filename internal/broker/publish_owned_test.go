@@ -92,7 +92,8 @@ func TestAnOwnedValueTakesItsTopicsPermissionsAndHooks(t *testing.T) {
 	}
 	rules := only(reads("#"), users.Rule{Allow: true, Publish: true, Filter: "k/#"})
 
-	playAgreement(t, broker.Config{Permissions: rules, Hooks: broker.Hooks{Publish: hook}}, func(k *kit) {
+	config := broker.Config{Logins: &fakeLogins{permissions: rules}, Hooks: broker.Hooks{Publish: hook}}
+	playAgreement(t, config, func(k *kit) {
 		p := k.join("p", mqtt.V5)
 		p.subscribe("#")
 		p.instruct("$foxmq/until/1/secret", "v", 1)

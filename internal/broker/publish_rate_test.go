@@ -105,7 +105,7 @@ func TestAPauseResetsTheThrottledTime(t *testing.T) {
 // rich is a town in which alice has limits of her own.
 func rich(town *town, limits *broker.UserLimits) broker.Config {
 	config := town.config()
-	config.UserLimits = func(user string) broker.UserLimits {
+	loginsOf(&config).userLimits = func(user string) broker.UserLimits {
 		town.mu.Lock()
 		defer town.mu.Unlock()
 		if user == "alice" {

@@ -232,7 +232,7 @@ func allBut(rules ...users.Rule) broker.Authorizer {
 var reserved = allBut(users.Rule{Publish: true, Subscribe: true, Filter: "private"})
 
 func TestDeniedPublishes(t *testing.T) {
-	config := broker.Config{Permissions: reserved}
+	config := broker.Config{Logins: &fakeLogins{permissions: reserved}}
 	play(t, config, func(k *kit) {
 		p := k.join("new", mqtt.V5)
 		p.subscribe("+")

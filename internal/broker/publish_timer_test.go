@@ -94,7 +94,7 @@ func TestAFullBridgeLetsATimerBeReplacedOnlyOnItsTopic(t *testing.T) {
 
 func TestTimersAreCheckedWhenTheyAreSet(t *testing.T) {
 	rules := only(reads("#"), users.Rule{Allow: true, Publish: true, Filter: "k"})
-	playAgreement(t, broker.Config{Permissions: rules}, func(k *kit) {
+	playAgreement(t, broker.Config{Logins: &fakeLogins{permissions: rules}}, func(k *kit) {
 		p := k.join("p", mqtt.V5)
 		p.subscribe("#")
 		for _, name := range []string{"secret", "$SYS/x", "$foxmq/result", "$to/p"} {

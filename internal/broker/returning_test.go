@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -58,14 +57,14 @@ var refusedClients = map[*cause.Cause]returning{
 		prepare: func(k *kit) { k.begin("device", mqtt.V311, as("alice", "")) },
 		connect: as("bob", ""),
 	},
-	cause.Anonymous: {config: broker.Config{Users: nobody{}}},
+	cause.Anonymous: {config: broker.Config{Logins: &fakeLogins{passwords: nobody{}}}},
 	cause.BadLogin:  {connect: as("bob", "wrong")},
 	cause.LoginUnavailable: {
 		config: asking(func(context.Context, *broker.Attempt) (*broker.Grant, error) { return nil, broker.ErrBusy }),
 	},
 	cause.AuthMethod: {connect: func(c *mqtt.Connect) { c.AuthMethod = "PLAIN" }, only: mqtt.V5},
 	cause.Barred: {
-		config: broker.Config{Access: func(net.Conn, string, string, netip.Addr) (bool, bool) { return true, false }},
+		config: broker.Config{Logins: &fakeLogins{access: denyAll}},
 	},
 	cause.Banned:       {prepare: func(k *kit) { k.ban(target(command.BanClient, "device"), 0) }},
 	cause.LoginRevoked: {config: grantsAll(broker.Grant{Login: revokedLogin{}})},

@@ -31,7 +31,7 @@ func playGroup(t *testing.T, room int, script func(k *groupKit)) {
 	t.Helper()
 	rights := newTown()
 	config := broker.Config{MaxSessionExpiry: time.Hour, Level: func() uint64 { return level.Highest }}
-	config.Accounts = func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	loginsOf(&config).accounts = func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
 		if a.ID != "limited" {
 			return nil, broker.ErrPass
 		}

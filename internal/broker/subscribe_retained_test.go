@@ -233,7 +233,7 @@ func TestSubackPrecedesTheRetainedMessagesOfAPersistentSession(t *testing.T) {
 	users := &pausingTown{town: newTown()}
 	users.guests = true
 	config := users.config()
-	config.Permissions = users
+	loginsOf(&config).permissions = users
 	play(t, config, func(k *kit) {
 		users.goOn = make(chan struct{})
 		defer close(users.goOn)

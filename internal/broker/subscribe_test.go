@@ -122,7 +122,7 @@ func TestSubscribingAgainReplaces(t *testing.T) {
 }
 
 func TestRefusedFilters(t *testing.T) {
-	config := broker.Config{Permissions: reserved, MaxSubscriptions: 2}
+	config := broker.Config{Logins: &fakeLogins{permissions: reserved}, MaxSubscriptions: 2}
 	filters := []mqtt.Subscription{
 		{Filter: "a/#/b"},
 		{Filter: "a+"},
@@ -172,7 +172,7 @@ func TestSubscriptionsEndWithTheConnection(t *testing.T) {
 // not come. A shared one is refused: the group would lose what is given to that member.
 func TestASubscriptionMayBeWiderThanThePermissions(t *testing.T) {
 	config := generous
-	config.Permissions = allBut(users.Rule{Subscribe: true, Filter: "secret"})
+	loginsOf(&config).permissions = allBut(users.Rule{Subscribe: true, Filter: "secret"})
 	for _, v := range versions {
 		for _, clean := range []bool{true, false} {
 			play(t, config, func(k *kit) {

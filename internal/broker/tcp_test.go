@@ -114,14 +114,14 @@ func TestRunReturnsTheErrorOfAListener(t *testing.T) {
 
 func TestConfigIsChecked(t *testing.T) {
 	stream := newFakeStream()
-	good := broker.Config{Stream: stream, State: stream, Users: nobody{}}
+	good := broker.Config{Stream: stream, State: stream, Logins: &fakeLogins{passwords: nobody{}}}
 	if _, err := broker.New(good); err != nil {
 		t.Fatal(err)
 	}
 	for name, change := range map[string]func(*broker.Config){
 		"no stream":        func(c *broker.Config) { c.Stream = nil },
 		"no state":         func(c *broker.Config) { c.State = nil },
-		"no users":         func(c *broker.Config) { c.Users = nil },
+		"no logins":        func(c *broker.Config) { c.Logins = nil },
 		"maximum inflight": func(c *broker.Config) { c.MaxInflight = 1 << 16 },
 		"negative":         func(c *broker.Config) { c.MaxConnections = -1 },
 	} {
@@ -164,7 +164,7 @@ func (g gate) MayPublish(_, _, topic string, _ byte, _ bool) bool {
 // TestAClientBannedBeforeItsTurnPublishesNothing: not even at QoS 0.
 func TestAClientBannedBeforeItsTurnPublishesNothing(t *testing.T) {
 	slow, stream := gate{allBut(), make(chan struct{}), make(chan struct{})}, newFakeStream()
-	address, stop := listenOn(t, stream, broker.Config{Readers: 1, Permissions: slow})
+	address, stop := listenOn(t, stream, broker.Config{Readers: 1, Logins: &fakeLogins{permissions: slow}})
 	defer stop()
 	sub, other, eve := call(t, address, "sub"), call(t, address, "other"), call(t, address, "eve")
 	sub.MustSend(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "b"}}})

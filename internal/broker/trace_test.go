@@ -65,7 +65,7 @@ func TestTraceOfEachQoS(t *testing.T) {
 }
 
 func TestTraceOfRefusals(t *testing.T) {
-	traced(t, broker.Config{Permissions: reserved}, func(k *kit) {
+	traced(t, broker.Config{Logins: &fakeLogins{permissions: reserved}}, func(k *kit) {
 		pub := k.join("new", mqtt.V5)
 		pub.publish("private", "", 1, 1)
 		k.join("old", mqtt.V311).publish("private", "", 0, 0)

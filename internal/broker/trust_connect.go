@@ -82,7 +82,7 @@ func (h *handshake) meetsNamesake() bool {
 }
 
 func (b *Broker) mayTellSpellingsApart() bool {
-	return b.config.Hooks.Authenticate != nil || b.config.Hooks.Auth != nil || b.config.ExactNames()
+	return b.config.Hooks.Authenticate != nil || b.config.Hooks.Auth != nil || b.config.Logins.ExactNames()
 }
 
 // connectRefusal records why CONNECT is forbidden, and returns the error that refuses it.

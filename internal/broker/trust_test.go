@@ -82,8 +82,8 @@ func playWithTrust(t *testing.T, config broker.Config, script func(k *kit)) {
 	config.Level = func() uint64 { return level.Highest }
 	config.NamesUsers = yes
 	config.MaxSessionExpiry = time.Hour
-	if config.Users == nil && config.Accounts == nil {
-		config.Accounts = func(context.Context, *broker.Attempt) (*broker.Grant, error) { return &broker.Grant{}, nil }
+	if logins := loginsOf(&config); logins.passwords == nil && logins.accounts == nil {
+		logins.accounts = func(context.Context, *broker.Attempt) (*broker.Grant, error) { return &broker.Grant{}, nil }
 	}
 
 	play(t, config, func(k *kit) {

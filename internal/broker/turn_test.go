@@ -110,7 +110,8 @@ func (slowly) MayPublish(_, _, topic string, _ byte, _ bool) bool {
 // than it may in all.
 func TestAKeepAliveStandsStillWhileAClientWaitsForItsTurn(t *testing.T) {
 	config := usual
-	config.Readers, config.Permissions = 1, slowly{allBut()}
+	config.Readers = 1
+	loginsOf(&config).permissions = slowly{allBut()}
 	play(t, config, func(k *kit) {
 		other := k.join("other", mqtt.V5)
 		p := k.join("client", mqtt.V5, func(c *mqtt.Connect) { c.KeepAlive = 10 })

@@ -78,7 +78,7 @@ func TestAClientThatHasItsConnackKeepsItsWill(t *testing.T) {
 }
 
 func TestADeniedWill(t *testing.T) {
-	play(t, broker.Config{Permissions: reserved}, func(k *kit) {
+	play(t, broker.Config{Logins: &fakeLogins{permissions: reserved}}, func(k *kit) {
 		for _, v := range versions {
 			p := k.dial("client", v)
 			p.connect(withWill("private"))

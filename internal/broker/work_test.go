@@ -256,12 +256,13 @@ func TestAWorkerRejoinsOnlyWithPermission(t *testing.T) {
 	account := &changing{Authorizer: allowed}
 	account.now.Store(allowed)
 
-	config := broker.Config{Accounts: func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	accounts := func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
 		if a.ID != "worker" {
 			return nil, broker.ErrPass
 		}
 		return &broker.Grant{Account: account}, nil
-	}}
+	}
+	config := broker.Config{Logins: &fakeLogins{accounts: accounts}}
 	playAgreement(t, config, func(k *kit) {
 		permit := func(rules *users.Rules) {
 			account.now.Store(rules)

@@ -13,10 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/trust"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/login"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/internal/users/replicated"
-	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
 // Parts are the parts of a running node that the admin API works on. All exported fields must
@@ -27,14 +25,8 @@ type Parts struct {
 	Broker          *broker.Broker
 	History         *history.Store
 	HistorySettings history.Settings
-	Users           *users.Store
-	ClusterUsers    *replicated.Store
-	Sources         *sources.Sources
+	Logins          *login.Logins
 	Log             *zap.Logger
-
-	AllowAnonymous func() bool // reports whether clients may connect without a user name
-	IgnoresNames   func() bool // reports that no users are configured, so that every client counts as anonymous
-	CertifiesUsers bool        // clients may log in with a certificate instead of a password
 
 	backingUp sync.Mutex // the history allows only one export at a time
 }
@@ -42,8 +34,8 @@ type Parts struct {
 // Configure sets the fields of cfg that this package implements.
 func (p *Parts) Configure(cfg *admin.Config) {
 	rules := func() *trust.Rules { return p.Node.Trust().Rules() }
-	cfg.Users = clusterUsers{p.ClusterUsers, p.Node, p.Sources, rules}
-	cfg.Files = p.Users.Files
+	cfg.Users = clusterUsers{p.Logins.Cluster, p.Node, p.Logins.Sources, rules}
+	cfg.Files = p.Logins.Local.Files
 	cfg.May = p.may
 	cfg.CompleteTrustPlan = p.completeTrustPlan
 	cfg.Bans = bans{p}
@@ -56,5 +48,5 @@ func (p *Parts) Configure(cfg *admin.Config) {
 // mergesSpellings is false for the users of sources, hooks and certificates, which the broker
 // charges under the name that they log in with.
 func (p *Parts) mergesSpellings(user string) bool {
-	return !p.CertifiesUsers && (p.Users.Knows(user) || p.ClusterUsers.Knows(user))
+	return !p.Logins.CertifiesUsers() && (p.Logins.Local.Knows(user) || p.Logins.Cluster.Knows(user))
 }

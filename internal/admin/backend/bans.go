@@ -64,7 +64,7 @@ func (b bans) warning(t command.BanTarget) string {
 	}
 
 	isUser := t.Kind == command.BanUser
-	allAnonymous := b.Broker.IgnoresNames() && !b.CertifiesUsers && !b.Users.Trusts()
+	allAnonymous := b.Broker.IgnoresNames() && !b.Logins.CertifiesUsers() && !b.Logins.Local.Trusts()
 	switch {
 	case isUser && allAnonymous:
 		return "the ban has no effect while this node has no users, since it ignores user names; ban the client id or the address"

@@ -40,30 +40,30 @@ func (p *Parts) permits(ctx context.Context, q *users.Question) (a admin.Answer,
 			return a, err
 		}
 	}
-	if p.IgnoresNames() {
+	if p.Logins.IgnoresNames() {
 		q.User = ""
 	}
-	if !p.Users.Knows(q.User) {
-		a.May, a.Why, err = p.Sources.Explain(ctx, p.ClusterUsers, q)
+	if !p.Logins.Local.Knows(q.User) {
+		a.May, a.Why, err = p.Logins.Sources.Explain(ctx, p.Logins.Cluster, q)
 		switch {
 		case !errors.Is(err, sources.ErrUnknown):
-			return p.withinRemovedUser(q, a, p.ClusterUsers.Knows(q.User) || p.Sources.MayProve(q.User)), err
-		case q.User == "" && !p.AllowAnonymous():
+			return p.withinRemovedUser(q, a, p.Logins.Cluster.Knows(q.User) || p.Logins.Sources.MayProve(q.User)), err
+		case q.User == "" && !p.Logins.AllowsAnonymous():
 			return admin.Answer{Why: "anonymous clients cannot log in"}, nil
-		case q.User != "" && !p.CertifiesUsers && !p.Users.Trusts():
+		case q.User != "" && !p.Logins.CertifiesUsers() && !p.Logins.Local.Trusts():
 			return admin.Answer{Why: "there is no such user"}, nil
 		}
 	}
-	a.May, a.Why = p.Users.Explain(q)
-	if !p.Users.Knows(q.User) {
-		a.May, a.Why = p.ClusterUsers.ExplainCeiling(q, a.May, a.Why)
+	a.May, a.Why = p.Logins.Local.Explain(q)
+	if !p.Logins.Local.Knows(q.User) {
+		a.May, a.Why = p.Logins.Cluster.ExplainCeiling(q, a.May, a.Why)
 	}
 	return p.withinRemovedUser(q, a, false), nil
 }
 
 // withinRemovedUser applies the rules of a user that was removed from users.toml to an answer.
 func (p *Parts) withinRemovedUser(q *users.Question, a admin.Answer, hasPassword bool) admin.Answer {
-	may, why := p.Users.ExplainCeiling(q, a.May, a.Why)
+	may, why := p.Logins.Local.ExplainCeiling(q, a.May, a.Why)
 	if may != a.May && hasPassword {
 		a.Why += "; but for a login without a password, " + why
 		return a

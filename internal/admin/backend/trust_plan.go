@@ -31,12 +31,12 @@ func (p *Parts) completeTrustPlan(plan *trustplan.Cluster) {
 // addPlannedPrograms finds the permissions that a new user would get. An entry of permissions.toml
 // comes first. Of the defaults of the file and of the cluster's users, one that denies wins.
 func (p *Parts) addPlannedPrograms(plan *trustplan.Cluster) {
-	plan.Programs, plan.OtherPrograms = p.Users.Permissions()
-	if plan.Programs[users.Everyone] != nil || p.ClusterUsers.Empty() {
+	plan.Programs, plan.OtherPrograms = p.Logins.Local.Permissions()
+	if plan.Programs[users.Everyone] != nil || p.Logins.Cluster.Empty() {
 		return
 	}
 
-	shared := p.ClusterUsers.DefaultRules()
+	shared := p.Logins.Cluster.DefaultRules()
 	_, clusterAllows := shared.List()
 	_, fileAllows := plan.OtherPrograms.List()
 	if fileAllows || !clusterAllows {
@@ -46,15 +46,15 @@ func (p *Parts) addPlannedPrograms(plan *trustplan.Cluster) {
 
 // submitsNFC reports whether, under trust.toml, a login with any spelling of a name counts as its NFC.
 func (p *Parts) submitsNFC(user string) bool {
-	return p.mergesSpellings(user) || p.ClusterUsers.Knows(user) || p.Users.Trusts()
+	return p.mergesSpellings(user) || p.Logins.Cluster.Knows(user) || p.Logins.Local.Trusts()
 }
 
 // addPlannedUsers finds each user's permissions where its login would.
 func (p *Parts) addPlannedUsers(plan *trustplan.Cluster) {
-	entries, others := p.Users.Permissions()
+	entries, others := p.Logins.Local.Permissions()
 	fromFile := func(user string) *users.Rules { return cmp.Or(entries[users.Normal(user)], others) }
-	external := slices.ContainsFunc(p.Sources.Kinds(), func(kind string) bool { return kind != "cluster" })
-	needsNoAccount := p.CertifiesUsers || p.Users.Trusts()
+	external := slices.ContainsFunc(p.Logins.Sources.Kinds(), func(kind string) bool { return kind != "cluster" })
+	needsNoAccount := p.Logins.CertifiesUsers() || p.Logins.Local.Trusts()
 
 	plan.Users = map[string]*users.Rules{}
 	if !external {
@@ -62,10 +62,10 @@ func (p *Parts) addPlannedUsers(plan *trustplan.Cluster) {
 	}
 	add := func(user string) {
 		switch {
-		case p.Users.Knows(user):
+		case p.Logins.Local.Knows(user):
 			plan.Users[user] = fromFile(user)
-		case p.ClusterUsers.Knows(user):
-			plan.Users[user] = p.ClusterUsers.CertifiedRules(user)
+		case p.Logins.Cluster.Knows(user):
+			plan.Users[user] = p.Logins.Cluster.CertifiedRules(user)
 		case !external && (user == "" || needsNoAccount):
 			plan.Users[user] = fromFile(user)
 		default:
@@ -73,7 +73,8 @@ func (p *Parts) addPlannedUsers(plan *trustplan.Cluster) {
 		}
 	}
 
-	for _, user := range slices.Concat(p.Users.Files().Users, p.ClusterUsers.Names(), p.Sources.MosquittoUsers()) {
+	known := slices.Concat(p.Logins.Local.Files().Users, p.Logins.Cluster.Names(), p.Logins.Sources.MosquittoUsers())
+	for _, user := range known {
 		add(user)
 	}
 	for user := range entries {
@@ -81,7 +82,7 @@ func (p *Parts) addPlannedUsers(plan *trustplan.Cluster) {
 			add(user)
 		}
 	}
-	if p.AllowAnonymous() || p.Sources.AllowAnonymous() {
+	if p.Logins.AllowsAnonymous() || p.Logins.Sources.AllowAnonymous() {
 		add("")
 	}
 

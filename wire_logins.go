@@ -1,0 +1,67 @@
+package foxmq
+
+import (
+	"context"
+	"net"
+
+	"github.com/foxmq/foxmq/internal/login"
+	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/effect"
+)
+
+// openLogins opens the stores of users. The node, the broker and the listeners need not exist yet.
+func (i *instance) openLogins() error {
+	o := i.options
+	logins, err := login.Open(login.Config{
+		Dir:                o.Dir,
+		RequirePermissions: o.RequirePermissions,
+		CertifiesUsers:     o.TLSUsernameFromCert && (o.MQTTS || o.QUIC),
+		RefusesUnlisted:    o.refusesUnlisted(),
+		AllowAnonymous:     o.AllowAnonymousLogin,
+		Silent:             o.SilentConnectErrors,
+		SourcesTimeout:     o.ConnectTimeout,
+		Topics:             o.topics(),
+		Sources:            i.sources,
+		Log:                i.log,
+
+		AwaitRemovedUsers: i.awaitRoster,
+		Revoked:           func(conn net.Conn) bool { return i.listeners.Revoked(conn) },
+		Level:             func() uint64 { return i.node.Node().Level() },
+		MayPut:            func() bool { return !i.id.Follower && i.node.Trust().IsAdministrator(i.number()) },
+		Put: func(ctx context.Context, cmd *command.Put) (effect.Outcome, error) {
+			return i.broker.Put(ctx, cmd)
+		},
+	})
+	if err != nil {
+		return err
+	}
+
+	i.logins = logins
+	i.users = logins.Local
+	i.clusterUsers = logins.Cluster
+	return nil
+}
+
+// connectLogins gives the logins what they need of the node. Call it before the broker is created.
+func (i *instance) connectLogins() {
+	i.logins.Connect(login.Node{
+		Follower: i.id.Follower,
+		DataDir:  i.id.DataDir,
+		Saves:    i.saves,
+		Members:  i.members,
+		Living:   i.node.Living,
+		Linked:   i.linkedNodes,
+	})
+}
+
+// linkedNodes returns the members and followers that are connected to this member.
+func (i *instance) linkedNodes() map[int]bool {
+	nodes := map[int]bool{}
+	for _, link := range i.memberLinks() {
+		nodes[link.Member] = true
+	}
+	for _, follower := range i.node.ConnectedFollowers() {
+		nodes[follower.Number] = true
+	}
+	return nodes
+}
