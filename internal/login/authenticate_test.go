@@ -286,3 +286,22 @@ func TestSCRAMServesUsersOfTheFileAndOfTheCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestAUserOfTheClusterMayWaitLongerThanTheSources(t *testing.T) {
+	var left time.Duration
+	noteDeadline := func(ctx context.Context) bool {
+		deadline, _ := ctx.Deadline()
+		left = time.Until(deadline)
+		return true
+	}
+	logins := openAll(t, login.Config{AwaitRemovedUsers: noteDeadline})
+
+	for user, want := range map[string]time.Duration{"cleo": time.Hour, "eve": time.Minute} {
+		a := certified(user)
+		a.Patience = time.Hour
+		logIn(t, logins, a)
+		if left <= want/2 || left > want {
+			t.Errorf("%s may wait for %v, want %v", user, left, want)
+		}
+	}
+}
