@@ -99,10 +99,13 @@ func (f *fakeLogins) ClusterRules(user string) *users.Rules {
 }
 
 func (f *fakeLogins) RuleFiles() broker.RuleFiles { return f.ruleFiles }
-func (f *fakeLogins) AllowsAnonymous() bool       { return f.allowsAnonymous != nil && f.allowsAnonymous() }
-func (f *fakeLogins) IgnoresNames() bool          { return f.ignoresNames != nil && f.ignoresNames() }
-func (*fakeLogins) ExactNames() bool              { return false }
-func (f *fakeLogins) Silent() bool                { return f.silent != nil && f.silent() }
+
+func (f *fakeLogins) AllowsAnonymous() bool { return f.allowsAnonymous != nil && f.allowsAnonymous() }
+
+func (f *fakeLogins) IgnoresNames() bool { return f.ignoresNames != nil && f.ignoresNames() }
+
+func (*fakeLogins) ExactNames() bool { return false }
+func (f *fakeLogins) Silent() bool   { return f.silent != nil && f.silent() }
 
 func (f *fakeLogins) EntryChanged(e *effect.KeyValue) bool { return f.entries != nil && f.entries(e) }
 
