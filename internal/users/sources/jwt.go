@@ -44,10 +44,9 @@ type jwtSource struct {
 	warn         sync.Once // warns that the audience is not checked
 }
 
-// keyring finds the keys that may have signed a token. An error means that the keys are
-// not available.
+// keyring has the keys that sign tokens.
 type keyring interface {
-	find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error)
+	current() fixedKeys  // never waits for a server
 	refreshError() error // why the last request for the keys failed, or nil
 	Close()
 }
@@ -57,8 +56,9 @@ type keyring interface {
 const shortSecret = 32
 
 func newJWT(t *table, c *jwtTable) (_ Source, err error) {
+	registerEd25519()
 	j := &jwtSource{user: cmp.Or(c.UserClaim, "sub"), log: t.log, parser: jwt.NewParser(
-		jwt.WithValidMethods(slices.Concat(hmacMethods, rsaMethods, []string{"ES256", "ES384", "ES512", "EdDSA"})),
+		jwt.WithValidMethods(slices.Concat(hmacMethods, rsaMethods, edMethods, []string{"ES256", "ES384", "ES512"})),
 		// Our function validity checks the times; the library overflows on large ones.
 		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(),
 	)}
@@ -100,7 +100,7 @@ func (t *table) keyring(c *jwtTable) (keyring, error) {
 	return nil, t.fail("type", "a source of type jwt has one of secret, public-key-file and url")
 }
 
-// Close closes idle connections.
+// Close stops fetching keys, and closes idle connections.
 func (j *jwtSource) Close() { j.keys.Close() }
 
 // Ask implements Source. A password that is not a token signed by one of the keys gives ErrUnknown,
@@ -109,7 +109,7 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	if l.Certified {
 		return nil, ErrUnknown
 	}
-	claims, err := j.verify(ctx, string(l.Password))
+	claims, err := j.verify(ctx, l)
 	if err != nil {
 		return nil, err
 	}
@@ -140,33 +140,70 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	return g, nil
 }
 
+// Kinds of ErrUnknown for a token that no current key has signed.
+var (
+	errNoKey    = fmt.Errorf("%w", ErrUnknown) // no key has its id and algorithm
+	errOtherKey = fmt.Errorf("%w", ErrUnknown) // the signature is not that of the keys that have them
+	errMaybeNew = fmt.Errorf("%w", ErrUnknown) // its key may be newer than the key set; see Sources.Authenticate
+)
+
 // verify returns the claims of a token that one of the keys has signed. The errors are those
 // of Ask.
-func (j *jwtSource) verify(ctx context.Context, text string) (map[string]any, error) {
-	var noKey error
+func (j *jwtSource) verify(ctx context.Context, l *Login) (map[string]any, error) {
+	claims, err := j.parse(string(l.Password))
+
+	// An issuer may also replace a key and keep its id, or use no ids.
+	set, hasServer := j.keys.(*keySet)
+	mayBeNew := errors.Is(err, errNoKey) || errors.Is(err, errOtherKey)
+	if !hasServer || !mayBeNew {
+		return claims, err
+	}
+
+	fresh, problem := set.update(ctx, l)
+	claims, err = j.parse(string(l.Password))
+	if errors.Is(err, errNoKey) && problem != nil {
+		return nil, problem
+	}
+	if refusal, ok := errors.AsType[*explained](err); ok && !fresh {
+		return nil, because(errMaybeNew, "%s; the key set is older than the login", refusal.reason)
+	}
+	return claims, err
+}
+
+// parse is verify with the current keys. Each error is an ErrUnknown.
+func (j *jwtSource) parse(text string) (map[string]any, error) {
+	var refusal error
 	var id string
+	var asked bool // the token's algorithm is one that FoxMQ accepts
 	claims := jwt.MapClaims{}
 	token, err := j.parser.ParseWithClaims(text, claims, func(token *jwt.Token) (any, error) {
+		asked = true
 		id, _ = token.Header["kid"].(string)
-		if token.Header["crit"] != nil {
-			noKey = because(ErrUnknown, "the token has critical extensions")
-			return nil, noKey
+		algorithm := token.Method.Alg()
+		keys := j.keys.current().find(algorithm, id)
+
+		switch {
+		case token.Header["crit"] != nil:
+			refusal = because(ErrUnknown, "the token has critical extensions")
+		case len(keys) == 0 && slices.Contains(hmacMethods, algorithm): // no key set can have a secret
+			refusal = because(ErrUnknown, "there is no key %.64q for algorithm %s", id, algorithm)
+		case len(keys) == 0:
+			refusal = because(errNoKey, "there is no key %.64q for algorithm %s", id, algorithm)
 		}
-		var keys []jwt.VerificationKey
-		keys, noKey = j.keys.find(ctx, token.Method.Alg(), id)
-		if noKey == nil && len(keys) == 0 {
-			noKey = because(ErrUnknown, "there is no key %.64q for algorithm %s", id, token.Method.Alg())
-		}
-		return jwt.VerificationKeySet{Keys: keys}, noKey
+		return jwt.VerificationKeySet{Keys: keys}, refusal
 	})
+
 	switch {
 	case err == nil:
 		return claims, nil
-	case noKey != nil:
-		return nil, noKey
+	case refusal != nil:
+		return nil, refusal
 	case errors.Is(err, jwt.ErrTokenSignatureInvalid):
-		return nil, because(ErrUnknown, "the signature is not that of key %.64q with algorithm %s",
-			id, token.Method.Alg())
+		verdict := errOtherKey
+		if !asked { // the library gives the same error for the algorithm "none"
+			verdict = ErrUnknown
+		}
+		return nil, because(verdict, "the signature is not that of key %.64q with algorithm %s", id, token.Method.Alg())
 	case errors.Is(err, jwt.ErrTokenUnverifiable):
 		return nil, because(ErrUnknown, "the token's algorithm is unknown")
 	}

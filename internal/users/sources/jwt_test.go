@@ -10,18 +10,14 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
-	"fmt"
 	"math/big"
 	"net/http"
 	"reflect"
-	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/users"
 )
@@ -177,7 +173,7 @@ func TestKeySets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := mustLoad(t, "[[source]]\ntype = 'jwt'\nurl = '"+serve(t, answering(200, string(set))).URL+"'\n")
+	settings := "[[source]]\ntype = 'jwt'\nurl = '" + serve(t, answering(200, string(set))).URL + "'\n"
 	for name, test := range map[string]struct {
 		method jwt.SigningMethod
 		key    any
@@ -192,84 +188,9 @@ func TestKeySets(t *testing.T) {
 		"secret":            {jwt.SigningMethodHS256, []byte(testSecret), "s", "unknown"},
 	} {
 		token := sign(t, test.method, test.key, jwt.MapClaims{"sub": "bob"}, map[string]any{"kid": test.id})
+		s := mustLoad(t, settings) // a new source fetches the keys for this token
 		if _, err := s.Authenticate(t.Context(), bearer(token), nobody); outcome(err) != test.want {
 			t.Errorf("%s: %v, want %s", name, err, test.want)
 		}
 	}
-}
-
-// provider publishes one key, or fails. It is an http.RoundTripper, so that a test can have time of
-// its own.
-type provider struct {
-	id    string
-	key   ed25519.PublicKey
-	away  bool
-	asked int
-}
-
-func (p *provider) RoundTrip(r *http.Request) (*http.Response, error) {
-	p.asked++
-	if p.away {
-		<-r.Context().Done()
-		return nil, r.Context().Err()
-	}
-	w := &http.Response{StatusCode: http.StatusOK, Request: r}
-	w.Body = http.NoBody
-	text := fmt.Sprintf(`{"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": %q, "x": %q}]}`, p.id, encoded(p.key))
-	w.Body = readCloser{strings.NewReader(text)}
-	return w, nil
-}
-
-type readCloser struct{ *strings.Reader }
-
-func (readCloser) Close() error { return nil }
-
-func TestKeySetsAreRefreshed(t *testing.T) {
-	public, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	synctest.Test(t, func(t *testing.T) {
-		p := &provider{id: "1", key: public}
-		s := &Sources{}
-		table := &table{
-			file: "f", data: []byte("[[source]]\ntype = 'jwt'\nurl = 'http://127.0.0.1:1/'\n"), log: zap.NewNop(),
-		}
-		m, err := table.build()
-		if err != nil {
-			t.Fatal(err)
-		}
-		m.source.(*jwtSource).keys.(*keySet).http.Transport = p
-		s.list.Store(&[]*managed{m})
-		expect := func(what, id, want string, asked int) {
-			t.Helper()
-			token := sign(t, jwt.SigningMethodEdDSA, private, jwt.MapClaims{"sub": "bob"}, map[string]any{"kid": id})
-			_, err := s.Authenticate(t.Context(), bearer(token), nobody)
-			synctest.Wait() // the request may end just after the login
-			if outcome(err) != want || p.asked != asked {
-				t.Errorf("%s: %v after %d requests, want %s after %d", what, err, p.asked, want, asked)
-			}
-		}
-		p.away = true
-		expect("away from the start", "1", "no answer", 1)
-		p.away = false
-		time.Sleep(retryAfter)
-		expect("first token", "1", "in", 2)
-		expect("second token", "1", "in", 2)
-		p.id = "2"
-		expect("new key, at once", "2", "unknown", 2)
-		time.Sleep(retryAfter)
-		expect("new key, later", "2", "in", 3)
-		expect("old key", "1", "unknown", 3)
-		p.away = true
-		time.Sleep(defaultRefresh)
-		expect("away", "2", "in", 4)
-		expect("still away", "2", "in", 4)
-		if got := s.Status()[0]; !got.Failing || got.Problem == "" {
-			t.Errorf("with old keys, the status is %+v", got)
-		}
-		expect("unknown key while away", "3", "no answer", 4)
-		time.Sleep(keepKeys)
-		expect("away for a day", "2", "no answer", 5)
-	})
 }

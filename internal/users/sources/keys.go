@@ -2,8 +2,6 @@ package sources
 
 import (
 	"bytes"
-	"cmp"
-	"context"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
@@ -14,19 +12,12 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-	"go.uber.org/zap"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/foxmq/foxmq/internal/util/files"
-	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // key verifies tokens. The key's type determines the algorithms that it may be used with, whatever
@@ -40,7 +31,24 @@ type key struct {
 var (
 	hmacMethods = []string{"HS256", "HS384", "HS512"}
 	rsaMethods  = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512"}
+	// RFC 9864 replaces the name EdDSA with Ed25519. For an Ed25519 key, both mean the same.
+	edMethods = []string{"EdDSA", "Ed25519"}
 )
+
+// ed25519Method is the algorithm EdDSA under the name Ed25519, which the library does not know.
+type ed25519Method struct{ jwt.SigningMethod }
+
+// Alg implements jwt.SigningMethod.
+func (ed25519Method) Alg() string { return "Ed25519" }
+
+// registerEd25519 adds the name to the library's global list, unless a program that embeds FoxMQ has
+// done so.
+func registerEd25519() {
+	method := ed25519Method{jwt.SigningMethodEdDSA}
+	if jwt.GetSigningMethod(method.Alg()) == nil {
+		jwt.RegisterSigningMethod(method.Alg(), func() jwt.SigningMethod { return method })
+	}
+}
 
 // minRSABits is the size of the shortest accepted RSA key [RFC 7518, section 3.3].
 const minRSABits = 2048
@@ -61,7 +69,7 @@ func newKey(public any) (key, error) {
 			return key{key: k, algorithms: []string{algorithm}}, nil
 		}
 	case ed25519.PublicKey:
-		return key{key: k, algorithms: []string{"EdDSA"}}, nil
+		return key{key: k, algorithms: edMethods}, nil
 	}
 	return key{}, errors.New("want a key for RSA, ECDSA (P-256, P-384 or P-521) or Ed25519")
 }
@@ -112,26 +120,32 @@ func (t *table) readPublicKey(file string) (key, error) {
 // fixedKeys is a keyring that does not change.
 type fixedKeys []key
 
-func (f fixedKeys) find(_ context.Context, algorithm, id string) (all []jwt.VerificationKey, _ error) {
+// find returns the keys that may have signed a token with this header.
+func (f fixedKeys) find(algorithm, id string) (all []jwt.VerificationKey) {
 	for _, k := range f {
 		if slices.Contains(k.algorithms, algorithm) && (k.id == "" || id == "" || k.id == id) {
 			all = append(all, k.key)
 		}
 	}
-	return all, nil
+	return all
 }
 
-func (fixedKeys) refreshError() error { return nil }
-func (fixedKeys) Close()              {}
+func (f fixedKeys) current() fixedKeys { return f }
+func (fixedKeys) refreshError() error  { return nil }
+func (fixedKeys) Close()               {}
 
 // parseKeySet reads a JSON Web Key Set [RFC 7517]. It leaves out symmetric keys and keys that
 // cannot verify signatures, and returns in leftOut the reason for each.
 func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
+		URL  any               `json:"jwks_uri"`
 	}
 	if err := json.Unmarshal(data, &set); err != nil {
 		return nil, nil, fmt.Errorf("the key set is not understood: %w", err)
+	}
+	if set.Keys == nil && set.URL != nil {
+		return nil, nil, errors.New("the answer is an OpenID configuration; set url to its jwks_uri")
 	}
 	if set.Keys == nil {
 		return nil, nil, errors.New("the answer is not a key set")
@@ -209,131 +223,9 @@ func parseKey(data []byte) (key, error) {
 		if !slices.Contains(k.algorithms, j.Algorithm) {
 			return key{}, errors.New("the algorithm does not match the type of the key")
 		}
-		k.algorithms = []string{j.Algorithm}
-	}
-	return k, err
-}
-
-const (
-	defaultRefresh = 5 * time.Minute
-	minRefresh     = time.Second
-	// retryAfter is the least time before the key set is fetched again after a failure, or because
-	// a token names an unknown key.
-	retryAfter = 10 * time.Second
-	// keepKeys is how long keys are used while their server is unreachable.
-	keepKeys = 24 * time.Hour
-	// maxLeftOut is how many unusable keys the log names.
-	maxLeftOut = 100
-)
-
-// keySet is a JSON Web Key Set on a server. It is fetched when a token is to be verified and the
-// last copy is too old.
-type keySet struct {
-	*client
-	at      *url.URL
-	refresh time.Duration
-	log     *zap.Logger
-	fetches singleflight.Group
-	leftOut []string // the unusable keys that were last logged; only fetch uses it
-
-	mu      sync.Mutex
-	keys    fixedKeys // mu guards this field and all that follow
-	fetched time.Time // when the keys were fetched; zero if never
-	tried   time.Time // when the last request ended
-	problem error     // the error of the last request
-}
-
-func (t *table) newKeySet(c *jwtTable) (keyring, error) {
-	s := &keySet{refresh: cmp.Or(time.Duration(c.RefreshInterval), defaultRefresh), log: t.log}
-	if s.refresh < minRefresh {
-		return nil, t.fail("refresh-interval", "want a time from %v to 1d", minRefresh)
-	}
-	var err error
-	s.client, s.at, err = t.newClient(&c.Remote)
-	return s, err
-}
-
-// find implements keyring. It fetches the set first if the cached copy is too old or lacks the key.
-func (s *keySet) find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error) {
-	found, due, err := s.cached(ctx, algorithm, id)
-	if !due {
-		return found, err
-	}
-	fetched := s.fetches.DoChan("", func() (any, error) { s.fetch(context.WithoutCancel(ctx)); return nil, nil })
-	pace.Await(ctx, fetched)
-	found, _, err = s.cached(ctx, algorithm, id)
-	return found, err
-}
-
-// cached returns the matching keys that are known, and whether the set should be fetched first.
-func (s *keySet) cached(ctx context.Context, algorithm, id string) (found []jwt.VerificationKey, due bool, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	found, _ = s.keys.find(ctx, algorithm, id) // never fails
-	age := time.Since(s.fetched)
-	due = (age >= s.refresh || len(found) == 0) && time.Since(s.tried) >= min(s.refresh, retryAfter)
-	switch {
-	case age < keepKeys && (len(found) > 0 || s.problem == nil):
-		return found, due, nil
-	case s.problem != nil: // the token may use a new key that could not be fetched
-		return nil, due, s.problem
-	}
-	return nil, due, errors.New("the key set has not arrived in time")
-}
-
-// refreshError implements keyring.
-func (s *keySet) refreshError() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.problem
-}
-
-// fetch requests the key set once. It continues if the client that started it disconnects, since
-// other clients may wait for it too.
-func (s *keySet) fetch(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
-	defer cancel()
-	keys, err := s.request(ctx)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.tried, s.problem = time.Now(), err
-	if err != nil {
-		s.log.Warn("key set not fetched; old keys stay in force for a day", zap.Error(err))
-		return
-	}
-	s.keys, s.fetched = keys, s.tried
-}
-
-func (s *keySet) request(ctx context.Context) (fixedKeys, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.at.String(), http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	response, body, err := s.do(r)
-	if err != nil {
-		return nil, err
-	}
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the answer has status %d", response.StatusCode)
-	}
-	keys, leftOut, err := parseKeySet(body)
-	if err == nil {
-		s.logLeftOut(leftOut[:min(len(leftOut), maxLeftOut)])
-	}
-	return keys, err
-}
-
-// logLeftOut logs the keys that cannot be used, unless they are the same as the last time.
-func (s *keySet) logLeftOut(keys []error) {
-	all, level := make([]string, len(keys)), zap.InfoLevel
-	for i, err := range keys {
-		all[i] = err.Error()
-		if !errors.Is(err, errOtherUse) { // many providers also publish keys for encryption
-			level = zap.WarnLevel
+		if !slices.Contains(edMethods, j.Algorithm) {
+			k.algorithms = []string{j.Algorithm}
 		}
 	}
-	if len(all) > 0 && !slices.Equal(all, s.leftOut) {
-		s.log.Log(level, "keys of a key set are left out", zap.String("host", s.at.Host), zap.Strings("keys", all))
-	}
-	s.leftOut = all
+	return k, err
 }

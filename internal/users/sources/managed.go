@@ -146,7 +146,7 @@ func (m *managed) logRefusal(l *Login, err error) {
 
 // request asks the source, within the limit on concurrent requests. A request stops counting
 // against that limit when its password check begins, since the check may take long and has its
-// own queue.
+// own queue. The same holds when it waits for a key set.
 func (m *managed) request(
 	ctx context.Context, l *Login, ask func(context.Context, *Login) (*Grant, error),
 ) (*Grant, error) {
@@ -160,6 +160,7 @@ func (m *managed) request(
 	release := sync.OnceFunc(func() { m.requests.Release(1) })
 	defer release()
 	asked := *l
+	asked.onWait = release
 	asked.Verify = func(
 		ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 	) error {

@@ -9,8 +9,8 @@
 //
 // # Concurrency
 //
-// A login is decided on its caller's goroutine. The only other goroutine is that of Run, which
-// reads changed files (reload.go).
+// A login is decided on its caller's goroutine. Run reads changed files (reload.go), and each key
+// set is fetched in the background until its source is closed (keyset.go).
 package sources
 
 import (
@@ -46,6 +46,9 @@ var (
 	ErrWrong   = errors.New("the source refuses the login")
 )
 
+// errTryAgain is returned for a token whose key could not be looked up yet.
+var errTryAgain = errors.New("the token's key may be newer than the key set")
+
 // explained is ErrUnknown or ErrWrong with a reason for the log. The reason has no credential
 // in it.
 type explained struct {
@@ -78,6 +81,15 @@ type Login struct {
 	Verify func(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) error
 	// Cluster has the users that are stored in the cluster; nil: there are none.
 	Cluster *replicated.Store
+
+	onWait func() // see release; may be nil
+}
+
+// release stops counting the login against its source's limit on concurrent requests.
+func (l *Login) release() {
+	if l.onWait != nil {
+		l.onWait()
+	}
 }
 
 // verify checks the password against a user's hash. If the user has none, known is false, and h is
@@ -154,6 +166,9 @@ func (s *Sources) Len() int { return len(s.all()) }
 // first, unless the file lists them as a source. The error is ErrUnknown if no source knows the
 // user, or if the function `local` reports that users.toml has the name. If a source does not
 // answer, the later ones are not asked, since the user may belong to the silent source.
+//
+// A token whose key may be newer than a key set goes on to the later sources, since it may be another
+// issuer's. If none of them admits it, the client is told to try again.
 func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user string) bool) (*Grant, error) {
 	if l.User != "" && local(l.User) {
 		return nil, ErrUnknown
@@ -166,6 +181,7 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 	}
 	var answers []answer
 	var passes []func() // each logs why a source does not know the user; called only if no source knows the user
+	undecided := false  // a source may know the token after it has fetched its keys
 	list := s.all()
 	for i, m := range list {
 		if m.ignores(l) {
@@ -181,9 +197,15 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		limited, cancel := shareDeadline(ctx, among)
 		a, err := m.ask(limited, l)
 		cancel()
+
+		// Only a source of tokens refuses the token itself. Others take it for a user's wrong password.
+		if _, ofTokens := m.source.(*jwtSource); undecided && !ofTokens && errors.Is(err, ErrWrong) {
+			break
+		}
 		if err != nil {
 			return nil, err
 		}
+		undecided = undecided || errors.Is(a.unknown, errMaybeNew)
 		answers = append(answers, a)
 		asked = asked || m.kind == ofCluster
 		if a.grant == nil {
@@ -206,6 +228,9 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 	}
 	for _, logPass := range passes {
 		logPass()
+	}
+	if undecided {
+		return nil, errTryAgain
 	}
 	return nil, ErrUnknown
 }
