@@ -40,6 +40,31 @@ func TestFilesOfRootBelongToTheDirectorysOwner(t *testing.T) {
 	}
 }
 
+func TestAFileThatRootSharesWithAGroupStaysShared(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give files away")
+	}
+	for _, c := range []struct {
+		group        int
+		before, want os.FileMode
+	}{{4, 0o640, 0o640}, {4, 0o600, 0o600}, {4, 0o644, 0o600}, {0, 0o640, 0o600}} {
+		path := filepath.Join(t.TempDir(), "key")
+		err := errors.Join(
+			os.WriteFile(path, nil, 0o600),
+			os.Chmod(path, c.before),
+			os.Chown(path, 0, c.group),
+			Write(File{path, []byte("secret"), 0o600}),
+		)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != c.want {
+			t.Errorf("%+v: %v, %v", c, info, err)
+		}
+	}
+}
+
 func TestRootGivesATreeToItsOwnerAndFollowsNoLink(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files away")

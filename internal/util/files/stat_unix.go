@@ -28,6 +28,22 @@ func inheritOwner(f *os.File, path string) {
 	}
 }
 
+// groupAccess returns the permission that root must keep when it replaces the file at path. If the file
+// is root's and has another group, a node may read it only as a member of that group.
+func groupAccess(path string) fs.FileMode {
+	info, err := os.Stat(path)
+	if err != nil || os.Geteuid() != 0 {
+		return 0
+	}
+	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || owner.Uid != 0 || owner.Gid == 0 {
+		return 0
+	}
+	if info.Mode()&0o044 != 0o040 { // a file that all can read was not shared with the group on purpose
+		return 0
+	}
+	return 0o040
+}
+
 // InheritOwners gives all that is below a directory to the directory's owner, for the same reason as
 // inheritOwner. It acts only as root, and follows no link.
 func InheritOwners(dir string) error {
