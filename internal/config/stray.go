@@ -81,6 +81,19 @@ func isAmong(read []os.FileInfo, path string) bool {
 	return err == nil && slices.ContainsFunc(read, func(r os.FileInfo) bool { return os.SameFile(r, info) })
 }
 
+// NamedPaths returns the files and directories that the settings name, except those of settings without
+// effect.
+func (n Node) NamedPaths() (paths []string) {
+	all := fields(n.Settings)
+	for _, f := range all {
+		_, isIdle := n.whyIdle(f, all)
+		if (f.Type() == "file" || f.Type() == "directory") && f.String() != "" && !isIdle {
+			paths = append(paths, f.String())
+		}
+	}
+	return paths
+}
+
 // filesInUse returns the files that have a fixed name, or that a setting or a user source names.
 func (n Node) filesInUse() (found []os.FileInfo) {
 	paths := []string{n.SettingsFile, filepath.Join(n.Dir, "secrets")}

@@ -70,6 +70,16 @@ func (s *systemd) Open(ctx context.Context) (Owner, error) {
 	return s.owner, err
 }
 
+// ServiceUser asks systemd as which user, and with which groups, it runs the packages' service. The
+// primary group comes first.
+func ServiceUser(ctx context.Context) (uid int, groups []int, _ error) {
+	var s systemd
+	if _, err := s.Open(ctx); err != nil {
+		return 0, nil, err
+	}
+	return s.owner.UID, s.groups, nil
+}
+
 // Check implements Service.
 func (s *systemd) Check(ctx context.Context, dir string) ([]string, error) {
 	args := slices.Concat([]string{"check"}, relocate(s.args, dir))

@@ -28,6 +28,9 @@ const (
 	nameReplaced  = "replaced"  // old contents, being moved out
 )
 
+// LockFile is the file in a data directory that the first node to use the directory has created.
+const LockFile = nameLock
+
 // IdentityFile is the file in a data directory that names its node and cluster. Package identity
 // writes it.
 const IdentityFile = "identity.toml"

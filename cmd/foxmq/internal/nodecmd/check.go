@@ -34,12 +34,12 @@ func NewCheck() *cobra.Command {
 	var o foxmq.Options
 	settings := nodeconfig.Bind(&o)
 	cmd := cmdline.NewCommand("check [CONFIG_DIR]", "Report all errors and warnings in a configuration")
-	cmd.Long = `Read a configuration as foxmq run would with the same arguments, and report all errors and warnings.
-The command changes nothing, and does not disturb a running node.
-For /etc/foxmq, the default of --data-dir is that of the packages' service, if it has data there.
+	cmd.Long = `Read a configuration as foxmq run would, and report all errors and warnings, without changing anything.
+As root on Linux, name the files that the node's user cannot read.
+For /etc/foxmq, --data-dir defaults to that of the packages' service, if it has data there.
 
-The exit code is 1 if the node would not start, or would not vote for its trust.toml. Otherwise it is
-0, even if there are warnings.`
+The exit code is 1 if the node would not start, or would not vote for its trust.toml. Warnings do not
+change it.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		warnings := warningHandler(func(text, remedy string) {
 			output.Warn(cmd.ErrOrStderr(), text)
@@ -56,6 +56,7 @@ The exit code is 1 if the node would not start, or would not vote for its trust.
 
 		admits, nodeErr := checkNode(cmd.Context(), &o, idleOnThisMachine(&o, settings), warnings)
 		admits.warn(o.Dir, logging.Zap(o.Logger))
+		warnOfUnreadable(cmd.Context(), &o, warnings)
 		err = errors.Join(err, levelErr, nodeErr)
 		if err == nil {
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: no errors\n", o.Dir)
