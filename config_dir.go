@@ -112,7 +112,7 @@ func (o *Options) Check(ctx context.Context) error {
 	var sourcesErr error
 	i.sources, sourcesErr = sources.Load(o.SourcesFile, i.log.Named("sources"))
 	o.warnOfFilters(i.sources, i.log)
-	i.warnOfUnlimitedSources()
+	i.warnOfOpenLogins()
 	i.sources.Close()
 
 	asked, limitsErr := capacity.LoadLimits(o.Limits, o.SourcesFile, i.log)

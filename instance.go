@@ -129,7 +129,7 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 	if err != nil {
 		return nil, err
 	}
-	i.warnOfUnlimitedSources()
+	i.warnOfOpenLogins()
 	i.warnAlone()
 
 	i.readLosses()

@@ -43,7 +43,15 @@ func (i *instance) accessContent() access.Content {
 func (i *instance) accessFilesChanged() {
 	i.broker.FilesChanged()
 	i.digests.Renew()
+	i.warnOfOpenLogins()
+}
+
+// warnOfOpenLogins warns of logins that permissions.toml does not limit.
+func (i *instance) warnOfOpenLogins() {
 	i.warnOfUnlimitedSources()
+	if i.users != nil && !i.sources.TakeAllCertified() {
+		i.users.WarnOfUnlistedNames()
+	}
 }
 
 // digestAccess keeps the digests up to date until ctx ends. The files may be large, so it begins

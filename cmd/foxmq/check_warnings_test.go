@@ -50,6 +50,59 @@ func TestCheckWarnsOfDenialsThatLeaveDollarTopicsOpen(t *testing.T) {
 	}
 }
 
+func TestCheckWarnsOfAnEmptyDefault(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for text, warns := range map[string]bool{
+		"\ndefault = ''": true, "\ndefault = 'allow'": false, "\ndefault = 'deny'": false, "[permissions.'*']": false,
+	} {
+		writeTree(t, map[string]string{"etc/permissions.toml": text})
+		code, said := typed(t, "check etc")
+		if code != exit.OK || strings.Contains(said, "permissions.toml:2: default is empty") != warns {
+			t.Errorf("%s\ngives exit %d: %s", text, code, said)
+		}
+	}
+}
+
+func TestCheckWarnsOfUnlistedNamesThatMayDoEverything(t *testing.T) {
+	const (
+		certified = "mqtts = true\ntls-username-from-cert = true\ntls-client-ca-file = 'ca.crt'\n"
+		source    = "[[source]]\ntype = 'mosquitto'\npassword-file = 'empty'\nacl-file = 'empty'\n"
+		trust     = "[[access]]\naction = 'trust'\nnetworks = ['10.0.0.0/8']\n"
+		entry     = "[permissions.door]\n"
+	)
+	for _, c := range []struct {
+		settings, users, permissions string
+		warns                        bool
+	}{
+		{},
+		{settings: certified, warns: true},
+		{settings: certified, permissions: entry, warns: true},
+		{settings: certified, permissions: "default = 'allow'", warns: true},
+		{settings: certified, permissions: "default = 'deny'"},
+		{settings: certified, permissions: "[permissions.'*']"},
+		{settings: certified + "unlisted-names = 'refuse'"},
+		{settings: certified + source, warns: true},
+		{settings: certified + source + "unlisted-users = 'certified'"},
+		{users: trust, warns: true},
+		{users: trust, settings: "unlisted-names = 'refuse'"},
+		{users: trust + "users = ['']"},
+		{users: trust + "users = ['door']", warns: true},
+		{users: trust + "users = ['door']", permissions: entry},
+		{users: trust + "users = ['door*']", permissions: entry, warns: true},
+	} {
+		t.Chdir(t.TempDir())
+		tree := map[string]string{"etc/foxmq.toml": c.settings, "etc/users.toml": c.users + "\n[users]", "empty": ""}
+		if c.permissions != "" {
+			tree["etc/permissions.toml"] = c.permissions
+		}
+		writeTree(t, tree)
+
+		if _, said := typed(t, "check etc"); strings.Contains(said, `set unlisted-names = "refuse"`) != c.warns {
+			t.Errorf("%+v\ngives %s", c, said)
+		}
+	}
+}
+
 func TestCheckPrintsNoRawFields(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeTree(t, map[string]string{"etc/permissions.toml": "[permissions.'ann lee']\n[permissions.bob]"})

@@ -61,7 +61,8 @@ type permissions struct {
 	users  map[string]*Rules
 	others *Rules // for users without an entry
 
-	special []placedEntry // the entries that NoEffect may find fault with
+	special      []placedEntry // the entries that NoEffect may find fault with
+	emptyDefault int           // the line of default = "", or 0
 }
 
 // placedEntry has the rules that one entry of the file stands for.
@@ -99,6 +100,9 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 		text:   data,
 		users:  make(map[string]*Rules, len(f.Permissions)),
 		others: &Rules{otherwise: otherwise},
+	}
+	if f.Default.Value == "" {
+		p.emptyDefault = f.Default.Line
 	}
 	p.others.unconfigured = f.Default.Value == "" && len(f.Permissions) == 0
 	for _, user := range slices.Sorted(maps.Keys(f.Permissions)) {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -21,6 +22,11 @@ func (s *Store) warn() {
 		s.log.Warn("permissions of unknown users have no effect",
 			zap.String("file", p.file), zap.Int("count", len(unknown)),
 			zap.Strings("users", unknown[:min(len(unknown), maxNamed)]))
+	}
+
+	if p.emptyDefault > 0 {
+		s.log.Warn("default is empty, so everything that no rule decides is allowed", p.place(p.emptyDefault),
+			zap.String("hint", `write default = "deny", or "allow" if that is meant`))
 	}
 
 	var odd, unread []string
@@ -41,6 +47,32 @@ func (s *Store) warn() {
 	for _, line := range p.shadowed() {
 		s.log.Warn(Ineffective{Why: shadowedReason}.LogLine(), p.place(line))
 	}
+}
+
+// WarnOfUnlistedNames warns if a certificate or a trusted network admits names that no file lists,
+// and the default then allows them everything. The caller must know that no source takes all names.
+func (s *Store) WarnOfUnlistedNames() {
+	p := s.permissions.Load()
+	if s.config.RefusesUnlisted || p.users[Everyone] != nil || !p.others.Open() {
+		return
+	}
+
+	if s.config.Certified || s.accounts.Load().trustsUnlisted(p) {
+		s.log.Warn("a certificate or trusted client with an unlisted name may use all ordinary topics",
+			zap.String("file", p.file),
+			zap.String("hint", `give each such client a user or an entry, and set unlisted-names = "refuse"`))
+	}
+}
+
+// trustsUnlisted reports whether an access rule trusts a name that has neither a user nor an entry.
+func (a *accounts) trustsUnlisted(p *permissions) bool {
+	unlisted := func(pattern string) bool {
+		isListed := pattern == "" || a.hashes[pattern] != nil || p.users[pattern] != nil
+		return !isListed || strings.HasSuffix(pattern, "*")
+	}
+	return slices.ContainsFunc(a.access, func(r accessRule) bool {
+		return r.Action == "trust" && (r.Users == nil || slices.ContainsFunc(r.Users, unlisted))
+	})
 }
 
 // warnOfEntries logs the first maxNamed entries that have no effect wherever they stand. Those with

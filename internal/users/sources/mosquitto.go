@@ -2,6 +2,7 @@ package sources
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/users"
@@ -120,6 +121,15 @@ func (s *Sources) MosquittoUsers() (names []string) {
 		}
 	}
 	return names
+}
+
+// TakeAllCertified reports whether a source decides about every name that a certificate or a trusted
+// network shows, so that none is left to permissions.toml.
+func (s *Sources) TakeAllCertified() bool {
+	return slices.ContainsFunc(s.all(), func(m *managed) bool {
+		source, ok := m.source.(*mosquittoSource)
+		return ok && source.unlisted != ""
+	})
 }
 
 // Account is a client that has logged in through a mosquittoSource. It has the rights that the
