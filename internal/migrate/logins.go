@@ -66,6 +66,7 @@ func (t *translation) addLogin(l login) {
 	}
 	t.addFile(config.PermissionsFile, t.encode(table{"default": others}))
 	t.settings["allow-anonymous-login"] = l.anonymous && l.passwords+l.acl == ""
+	t.refuseUnlistedNames(l)
 
 	switch {
 	case l.acl != "" && l.anonymous && l.passwords == "":
@@ -80,6 +81,20 @@ func (t *translation) addLogin(l login) {
 		return
 	}
 	t.settings[config.SourcesKey] = []table{present(source)}
+}
+
+// refuseUnlistedNames sets unlisted-names, unless that would lock out a client that Mosquitto admits.
+func (t *translation) refuseUnlistedNames(l login) {
+	effect := "if you add logins by certificate or trust, their names need a user or an entry in permissions.toml"
+	switch {
+	case l.certified && l.acl == "":
+		return // every certificate has all rights, and no file lists the names
+	case l.acl != "" && (l.certified || l.anonymous && l.passwords == ""):
+		effect = "the source takes every name while it has unlisted-users"
+	}
+
+	t.settings["unlisted-names"] = "refuse"
+	t.note(option{}, `unlisted-names is set to "refuse", which locks out no client; `+effect)
 }
 
 func (t *translation) noteACL(path string) {

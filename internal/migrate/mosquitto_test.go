@@ -136,6 +136,29 @@ func TestDifferencesAreReported(t *testing.T) {
 	}
 }
 
+func TestUnlistedNamesAreRefusedWhereThatLocksNobodyOut(t *testing.T) {
+	const certified = "listener 2\ncertfile c\ncafile a\nrequire_certificate 1\nuse_identity_as_username 1\n"
+	for text, refuses := range map[string]bool{
+		"listener 1\npassword_file p":                  true,
+		"listener 1\nacl_file a\nallow_anonymous true": true,
+		certified + "acl_file a":                       true,
+		certified:                                      false,
+		certified + "listener 1\npassword_file p":      false,
+	} {
+		got, err := translate(t, text)
+		isSet := strings.Contains(got, "unlisted-names = 'refuse'")
+		isSaid := strings.Contains(got, "unlisted-names is set")
+		if err != nil || isSet != refuses || isSaid != refuses {
+			t.Errorf("%q: %v\n%s", text, err, got)
+		}
+
+		// Patterns give rights to names that no file has, so the source must take them.
+		if isSet && strings.HasPrefix(text, certified) && !strings.Contains(got, "unlisted-users = 'certified'") {
+			t.Errorf("%q locks certificates out:\n%s", text, got)
+		}
+	}
+}
+
 func TestValues(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                      "mqtt-addr = '127.0.0.1:1883'",

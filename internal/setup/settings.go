@@ -47,7 +47,9 @@ func addrSetting(key, host, port string) string {
 // firstSettings returns the common foxmq.toml of a new site.
 func firstSettings() string {
 	return "# Settings for all hosts. To turn one of these off, change its value: setup adds a missing one.\n" +
-		strings.Join(secureSettings, "\n") + "\n"
+		strings.Join(secureSettings, "\n") + "\n" +
+		"# If clients log in by certificate or from a trusted network, this admits only the names that you list:\n" +
+		"# unlisted-names = \"refuse\"\n"
 }
 
 // settingsText returns a host's foxmq.toml. The common text comes last, since it may end in a table.
