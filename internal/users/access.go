@@ -72,6 +72,13 @@ func (s *Store) Trusts() bool {
 	return slices.ContainsFunc(s.accounts.Load().access, func(r accessRule) bool { return r.Action == "trust" })
 }
 
+// TrustsName reports whether an access rule may let a client with this user name in without a password.
+func (s *Store) TrustsName(user string) bool {
+	return slices.ContainsFunc(s.accounts.Load().access, func(r accessRule) bool {
+		return r.Action == "trust" && matchesName(r.Users, Normal(user))
+	})
+}
+
 // AccessRules returns the access rules in force, or nil. Files with the same rules give the
 // same bytes.
 func (s *Store) AccessRules() (text []byte) {

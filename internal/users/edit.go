@@ -217,6 +217,9 @@ func Forget(path, name string) error {
 	return replace(path, fmt.Appendf(data, "\n[[forget]]\nuser = %q\n", name))
 }
 
+// WasForgotten reports whether a [[forget]] table of users.toml names the user.
+func (s *Store) WasForgotten(user string) bool { return s.accounts.Load().forgets[Normal(user)] > 0 }
+
 // SetHash replaces a user's password hash, and keeps everything else, including the user's limits.
 func SetHash(path, name, text string) error {
 	given := accounts{hashes: map[string]*passwords.Hash{}}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,13 +47,27 @@ type LocalFile struct {
 // WarnIfUnread warns if there are signs that no node reads the file. It is silent in a new directory
 // on a machine without a node: foxmq run will read it.
 func (f LocalFile) WarnIfUnread(cmd *cobra.Command) {
-	warning, remedy := f.judge(cmd.Context())
-	if warning != "" {
-		output.Warn(cmd.ErrOrStderr(), output.EscapeControls(warning))
+	f.Judge(cmd.Context()).Print(cmd.ErrOrStderr())
+}
+
+// Advice is a warning and a remedy. Either may be empty.
+type Advice struct{ Warning, Remedy string }
+
+// Print prints the parts that are not empty.
+func (a Advice) Print(out io.Writer) {
+	if a.Warning != "" {
+		output.Warn(out, output.EscapeControls(a.Warning))
 	}
-	if remedy != "" {
-		fmt.Fprintln(cmd.ErrOrStderr(), "foxmq: hint:", output.EscapeControls(remedy))
+	if a.Remedy != "" {
+		fmt.Fprintln(out, "foxmq: hint:", output.EscapeControls(a.Remedy))
 	}
+}
+
+// Judge returns what WarnIfUnread prints. A remedy without a warning says how the file reaches the
+// hosts of its site.
+func (f LocalFile) Judge(ctx context.Context) Advice {
+	warning, remedy := f.judge(ctx)
+	return Advice{warning, remedy}
 }
 
 func (f LocalFile) judge(ctx context.Context) (warning, remedy string) {

@@ -13,14 +13,25 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
+// permissionsBeside returns the path of the permissions.toml that belongs to a users.toml.
+func permissionsBeside(path string) string {
+	return filepath.Join(filepath.Dir(path), config.PermissionsFile)
+}
+
+// openFiles reads a users.toml and its permissions.toml.
+func openFiles(path string) (*users.Store, error) {
+	return users.Open(users.Config{UsersFile: path, PermissionsFile: permissionsBeside(path)})
+}
+
 // warnOfRights says what the files beside a users.toml forbid the users that were added to it. A
 // file that cannot be read is left to foxmq check, since the users are stored.
 func warnOfRights(cmd *cobra.Command, path string, added ...users.Credential) {
-	dir := filepath.Dir(path)
-	permissionsFile := filepath.Join(dir, config.PermissionsFile)
-	store, err := users.Open(users.Config{UsersFile: path, PermissionsFile: permissionsFile})
+	store, err := openFiles(path)
 	if err != nil {
 		return
+	}
+	if cmd.Flags().Changed("names-file") { // a single name is added on purpose
+		warnOfRevivalsInFile(cmd.ErrOrStderr(), store, added)
 	}
 
 	var denied []string
@@ -31,9 +42,9 @@ func warnOfRights(cmd *cobra.Command, path string, added ...users.Credential) {
 		}
 	}
 	warnOfNoRights(cmd.ErrOrStderr(), denied,
-		"allow topics in "+permissionsFile+"; no other ACL applies to the users of "+config.UsersFile)
+		"allow topics in "+permissionsBeside(path)+"; no other ACL applies to the users of "+config.UsersFile)
 
-	warnOfTrustFile(cmd, dir, store, added)
+	warnOfTrustFile(cmd, filepath.Dir(path), store, added)
 }
 
 // warnOfNoRights warns of new users that may do nothing, if there are any. Their clients may never

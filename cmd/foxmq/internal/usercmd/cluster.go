@@ -48,15 +48,27 @@ func orCluster(cmd *cobra.Command, ask remote.Func, fileFlags ...string) *cobra.
 			}
 		}
 
-		usesDefaultFile := !cluster && len(fileFlags) > 0 && !slices.ContainsFunc(fileFlags, cmd.Flags().Changed)
-		if usesDefaultFile && os.Getenv(config.Variable("admin")) != "" {
-			output.Warn(cmd.ErrOrStderr(), "this uses a local users.toml; for the nodes in FOXMQ_ADMIN, add --cluster")
-		} else if !cluster && len(fileFlags) > 0 && cmd.Name() != "list" {
-			editedFile(cmd.Flags().Lookup(fileFlags[0])).WarnIfUnread(cmd)
+		if !cluster && len(fileFlags) > 0 && cmd.Annotations[advisesItself] == "" {
+			judgeFile(cmd, fileFlags...).Print(cmd.ErrOrStderr())
 		}
 		return do(cmd, args)
 	}
 	return cmd
+}
+
+// advisesItself is the annotation of a command that calls judgeFile itself.
+const advisesItself = "advises itself"
+
+// judgeFile says whether nodes read the users.toml that the first of the flags names.
+func judgeFile(cmd *cobra.Command, fileFlags ...string) remote.Advice {
+	usesDefaultFile := !slices.ContainsFunc(fileFlags, cmd.Flags().Changed)
+	switch {
+	case usesDefaultFile && os.Getenv(config.Variable("admin")) != "":
+		return remote.Advice{Warning: "this uses a local users.toml; for the nodes in FOXMQ_ADMIN, add --cluster"}
+	case cmd.Name() == "list":
+		return remote.Advice{}
+	}
+	return editedFile(cmd.Flags().Lookup(fileFlags[0])).Judge(cmd.Context())
 }
 
 // editedFile describes the users.toml that a flag names.

@@ -46,22 +46,19 @@ cluster stores; all nodes then close the user's connections at once.
 
 A certificate, a trusted network or a user source can still admit the name; only a ban or revocation
 locks it out. The user's rules and limits still limit such logins, until it is added again or "foxmq
-user forget" drops them.
+user forget" drops them. Its entry in permissions.toml may be deleted before or after the user.
+
+The user's persistent sessions stay, and the next user of that name can get their waiting messages.
+"foxmq session remove --user USERNAME" deletes them.
 
 The user's timers still publish their messages. With --cluster the command warns of them, and
 --cancel-timers cancels them, including those that the user's wills set. That also works for a user
 that is already removed, from the cluster or from users.toml.`
 	cancelTimers := cmd.Flags().Bool("cancel-timers", false, "also cancel the user's timers; needs --cluster")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		before, _ := users.List(path) // Remove reports what is wrong with the file
-		if err := users.Remove(path, args[0]); err != nil {
-			return hintOnSpelling(err, path)
-		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "removed user %q from %s\n", args[0], path)
-		warnOfFileRemoval(cmd, before)
-		warnThatSessionsStay(cmd.ErrOrStderr(), args[0]) // only a node knows whether there are any
-		return nil
+		return removeFromFile(cmd, path, args[0])
 	}
+	cmd.Annotations = map[string]string{advisesItself: "yes"}
 	return orCluster(usersFile(cmd, &path), removeFromCluster(cancelTimers), "file")
 }
 

@@ -218,10 +218,7 @@ file beside users.toml.`
 			return exit.AsUsage(err)
 		}
 
-		store, err := users.Open(users.Config{
-			UsersFile:       path,
-			PermissionsFile: filepath.Join(filepath.Dir(path), config.PermissionsFile),
-		})
+		store, err := openFiles(path)
 		if err != nil {
 			return exit.WithCode(err, exit.Unchecked)
 		}

@@ -1,19 +1,24 @@
 package usercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/cmdline"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/output"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/remote"
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -22,54 +27,93 @@ import (
 // dead node end after --node-timeout.
 const connectionsPatience = 30 * time.Second
 
+// rulesStay is what follows from every removal, unless the cluster could not keep the rules.
+const rulesStay = "if a certificate, trusted network or user source admits the name, its rules still limit that login"
+
+// removeFromCluster reports all that a removal leaves behind, but only the most urgent remedy.
 func removeFromCluster(cancelTimers *bool) remote.Func {
 	return func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
-		user := args[0]
-		err := node.RemoveUser(cmd.Context(), user)
+		ctx, out, user := cmd.Context(), cmd.ErrOrStderr(), args[0]
+
+		var left []remote.Advice
+		err := node.RemoveUser(ctx, user)
+		removed := err == nil
 		switch {
-		case err == nil:
-			fmt.Fprintf(cmd.ErrOrStderr(), "removed user %q from the cluster\n", user)
-			warnOfClusterRemoval(cmd, node, user)
-			warnOfSessions(cmd, node, user)
+		case removed:
+			fmt.Fprintf(out, "removed user %q from the cluster\n", user)
+			left = append(left, reportKeptRules(cmd, node, user))
 		case !apiclient.IsNotFound(err):
 			return err
 		case *cancelTimers:
-			output.Warn(cmd.ErrOrStderr(),
-				fmt.Sprintf("the cluster has no user %q; looking for its timers anyway", user))
+			output.Warn(out, fmt.Sprintf("the cluster has no user %q; looking for its timers anyway", user))
 		}
 
 		if *cancelTimers {
-			return cancelUserTimers(cmd, node, user)
+			err = cancelUserTimers(cmd, node, user)
+		} else {
+			left = append(left, remainingTimers(ctx, node, user))
 		}
-		warnOfTimers(cmd, node, user)
+		if removed || err == nil {
+			left = append(left, remainingSessions(ctx, node, user))
+		}
+
+		printAdvice(out, left...)
 		return err
 	}
 }
 
-func warnOfClusterRemoval(cmd *cobra.Command, node *apiclient.Client, user string) {
-	// An older node does not know the route, and keeps no rules either.
-	_, err := node.RemovedUser(cmd.Context(), user)
-	warnings := admin.RemovalWarnings(user, err == nil)
-	if err != nil && !apiclient.IsNotFound(err) {
-		warnings = []string{admin.NotLockedOut, "cannot tell whether the user's rules are kept: " + err.Error()}
+// printAdvice prints all warnings, and the first remedy.
+func printAdvice(out io.Writer, all ...remote.Advice) {
+	remedy := ""
+	for _, advice := range all {
+		remote.Advice{Warning: advice.Warning}.Print(out)
+		remedy = cmp.Or(remedy, advice.Remedy)
 	}
-
-	for _, warning := range warnings {
-		output.Warn(cmd.ErrOrStderr(), warning)
-	}
+	remote.Advice{Remedy: remedy}.Print(out)
 }
 
-// warnOfSessions warns if a removed user has left persistent sessions.
-func warnOfSessions(cmd *cobra.Command, node *apiclient.Client, user string) {
-	out := cmd.ErrOrStderr()
-	count, err := countSessions(cmd.Context(), node, user)
+// reportKeptRules says that the cluster has kept the rules of a removed user, or returns a warning.
+func reportKeptRules(cmd *cobra.Command, node *apiclient.Client, user string) remote.Advice {
+	if user == users.Everyone {
+		return remote.Advice{}
+	}
+
+	_, err := node.RemovedUser(cmd.Context(), user)
+	switch {
+	case err == nil:
+		fmt.Fprintln(cmd.ErrOrStderr(), rulesStay)
+		return remote.Advice{}
+	case apiclient.IsNotFound(err): // also from an older node, which keeps no rules
+		return remote.Advice{
+			Warning: fmt.Sprintf("a login by certificate, trusted network or user source may now do more than "+
+				"before: keeping the user's rules needs machine level %d", level.Ceilings),
+			Remedy: banRemedy(user),
+		}
+	}
+	return remote.Advice{Warning: "cannot tell whether the user's rules are kept: " + err.Error()}
+}
+
+func banRemedy(user string) string {
+	return fmt.Sprintf("foxmq ban add user %s locks the name out", output.ShellWord(user))
+}
+
+func sessionsRemedy(user string) string {
+	return fmt.Sprintf("foxmq session remove --user %s deletes the sessions", output.ShellWord(user))
+}
+
+func remainingSessions(ctx context.Context, node *apiclient.Client, user string) remote.Advice {
+	count, err := countSessions(ctx, node, user)
 	switch {
 	case apiclient.IsNotFound(err): // an older node
 	case err != nil:
-		output.Warn(out, "cannot tell whether the user has sessions: "+err.Error())
+		return remote.Advice{Warning: "cannot tell whether the user has sessions: " + err.Error()}
 	case count > 0:
-		warnThatSessionsStay(out, user)
+		return remote.Advice{
+			Warning: "persistent sessions stay; the next user of this name can get their waiting messages",
+			Remedy:  sessionsRemedy(user),
+		}
 	}
+	return remote.Advice{}
 }
 
 func countSessions(ctx context.Context, node *apiclient.Client, user string) (int, error) {
@@ -86,22 +130,94 @@ func countSessions(ctx context.Context, node *apiclient.Client, user string) (in
 	return list.Meta.Count, err
 }
 
-func warnThatSessionsStay(out io.Writer, user string) {
-	output.Warn(out, "persistent sessions stay; the next user of this name can get their waiting messages")
-	fmt.Fprintf(out, "foxmq: hint: foxmq session remove --user %s deletes them\n", output.ShellWord(user))
+func removeFromFile(cmd *cobra.Command, path, user string) error {
+	out := cmd.ErrOrStderr()
+	file := judgeFile(cmd, "file")
+	if err := users.Remove(path, user); err != nil {
+		printIfUnread(out, file)
+		return hintOnSpelling(err, path)
+	}
+
+	fmt.Fprintf(out, "removed user %q from %s; any persistent sessions stay\n", user, path)
+	fmt.Fprintln(out, rulesStay)
+
+	left := findLeftovers(path, user)
+	var advice remote.Advice
+	switch {
+	case left.idleEntry != "":
+		file = withEntryDeleted(file, left.idleEntry)
+	case left.canLogIn:
+		advice.Warning = "the name needs no password here, so only a ban or revocation locks it out"
+		advice.Remedy = banRemedy(user)
+	default:
+		advice.Remedy = sessionsRemedy(user) // only a node knows whether there are any
+	}
+
+	var last remote.Advice
+	if left.noUsers {
+		last.Warning = "that was the file's last user; a node without users that admits anonymous clients ignores names"
+	}
+	printAdvice(out, file, advice, last)
+	return nil
 }
 
-// warnOfFileRemoval says what follows from removing one of the users that users.toml had before.
-func warnOfFileRemoval(cmd *cobra.Command, before []users.Entry) {
-	out := cmd.ErrOrStderr()
-	output.Warn(out, admin.NotLockedOut)
-	output.Warn(out, "the user's rules and limits still apply to such logins, until it is added again or forgotten")
-	output.Warn(out, "keep its entry in permissions.toml for new nodes, which have never read it")
-
-	if len(before) == 1 {
-		output.Warn(out,
-			"that was the file's last user; a node without users that admits anonymous clients ignores names")
+// printIfUnread prints the advice about a file that a command has not changed, if it may be the wrong one.
+func printIfUnread(out io.Writer, file remote.Advice) {
+	if file.Warning != "" {
+		file.Print(out)
 	}
+}
+
+// leftovers is what the files beside a users.toml still say about a name that it no longer has.
+type leftovers struct {
+	canLogIn bool // a certificate or a trusted network admits the name
+	noUsers  bool // users.toml has no users left
+
+	// The path of permissions.toml if the name's entry should go: either no login can use it, of which
+	// foxmq check warns, or it is all that admits the name.
+	idleEntry string
+}
+
+// findLeftovers does not know the flags of a running node. It leaves mistakes in the files to foxmq check.
+func findLeftovers(path, user string) (left leftovers) {
+	store, err := openFiles(path)
+	if err != nil {
+		return left
+	}
+	settings, _ := foxmq.Load(filepath.Dir(path))
+
+	needsNoPassword := settings.TLSUsernameFromCert && (settings.MQTTS || settings.QUIC) || store.TrustsName(user)
+	left.canLogIn = needsNoPassword && settings.UnlistedNames != "refuse"
+	left.noUsers = store.Users() == 0
+	if entries, _ := store.Permissions(); entries[users.Normal(user)] != nil && !left.canLogIn {
+		left.idleEntry = permissionsBeside(path)
+	}
+	return left
+}
+
+// withEntryDeleted adds the deletion of a user's entry to the advice about users.toml, unless no node
+// reads that file.
+func withEntryDeleted(file remote.Advice, permissionsFile string) remote.Advice {
+	if file.Warning == "" {
+		file.Remedy = strings.TrimSuffix("delete the user's entry in "+permissionsFile+"; "+file.Remedy, "; ")
+	}
+	return file
+}
+
+func forgetInFile(cmd *cobra.Command, path, user string) error {
+	out := cmd.ErrOrStderr()
+	file := judgeFile(cmd, "file")
+	if err := users.Forget(path, user); err != nil {
+		printIfUnread(out, file)
+		return hint.With(err, "for a user of the cluster, add --cluster")
+	}
+
+	fmt.Fprintf(out, "nodes that read %s forget its user %q; a cluster user needs --cluster\n", path, user)
+	if left := findLeftovers(path, user); left.idleEntry != "" {
+		file = withEntryDeleted(file, left.idleEntry)
+	}
+	file.Print(out)
+	return nil
 }
 
 func newUserForget() *cobra.Command {
@@ -114,14 +230,8 @@ source gives it. So revoke its certificate first.
 For a user of users.toml, the command adds a table [[forget]] to that file. Keep the table while any
 node or backup may have the user's rules. With --cluster, forget a user that the cluster stored;
 "foxmq user list --cluster --removed" lists these.`
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := users.Forget(path, args[0]); err != nil {
-			return hint.With(err, "for a user of the cluster, add --cluster")
-		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "nodes that read %s forget its user %q; a cluster user needs --cluster\n",
-			path, args[0])
-		return nil
-	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return forgetInFile(cmd, path, args[0]) }
+	cmd.Annotations = map[string]string{advisesItself: "yes"}
 
 	return orCluster(usersFile(cmd, &path), func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		if err := node.ForgetUser(cmd.Context(), args[0]); err != nil {
@@ -132,18 +242,19 @@ node or backup may have the user's rules. With --cluster, forget a user that the
 	}, "file")
 }
 
-func warnOfTimers(cmd *cobra.Command, node *apiclient.Client, user string) {
-	out := cmd.ErrOrStderr()
-	count, err := node.CountTimers(cmd.Context(), user)
+func remainingTimers(ctx context.Context, node *apiclient.Client, user string) remote.Advice {
+	count, err := node.CountTimers(ctx, user)
 	switch {
 	case apiclient.IsNotFound(err): // an older node
 	case err != nil:
-		output.Warn(out, "cannot tell whether the user has timers: "+err.Error())
+		return remote.Advice{Warning: "cannot tell whether the user has timers: " + err.Error()}
 	case count.Timers > 0:
-		output.Warn(out, fmt.Sprintf("%s of user %q will still be published", timersText(count.Timers), user))
-		fmt.Fprintf(out, "foxmq: hint: foxmq user remove --cluster %s --cancel-timers prevents that\n",
-			output.ShellWord(user))
+		return remote.Advice{
+			Warning: fmt.Sprintf("%s of user %q will still be published", timersText(count.Timers), user),
+			Remedy:  fmt.Sprintf("foxmq user remove --cluster %s --cancel-timers prevents that", output.ShellWord(user)),
+		}
 	}
+	return remote.Advice{}
 }
 
 // cancelUserTimers repeats the request until the user has neither timers nor connections.
