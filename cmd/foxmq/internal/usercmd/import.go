@@ -27,7 +27,7 @@ func newUserImport() *cobra.Command {
 	cmd := cmdline.NewCommand("import FILE", "Add the users of a password file to the whole cluster")
 	cmd.Long = `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's
 password_file. Users that already exist in the cluster are not changed, so an import can be
-repeated.
+repeated. A removed user that is still in the file comes back, and the command names it.
 
 The users have the rules of the special user *. With --copy-acl, those whom the node's Mosquitto
 source knows get a copy of their rights there instead.`
@@ -71,6 +71,11 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, path string, copyAC
 		add = node.AddUserWithACL
 	}
 
+	revived, err := watchRevivals(cmd.Context(), node)
+	if err != nil {
+		return err
+	}
+
 	group, ctx := errgroup.WithContext(cmd.Context())
 	group.SetLimit(apiclient.RequestsAtATime)
 	var counts importCounts
@@ -82,6 +87,7 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, path string, copyAC
 				return fmt.Errorf("add user %q: %w", user.Name, err)
 			}
 			counts.add(&added)
+			revived.add(&added)
 			warnings.add(user.Name, added.Warnings)
 			return nil
 		})
@@ -89,6 +95,7 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, path string, copyAC
 	err = group.Wait()
 
 	counts.print(cmd.ErrOrStderr())
+	revived.print(cmd.ErrOrStderr())
 	warnings.print(cmd.ErrOrStderr())
 	if weak > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: %d hashes are weak; each is replaced when its user logs in\n",

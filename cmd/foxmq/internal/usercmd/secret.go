@@ -280,6 +280,10 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *apiclient.Cl
 	if err := node.CheckRoomForUsers(cmd.Context(), int64(len(names)), size); err != nil {
 		return err
 	}
+	revived, err := watchRevivals(cmd.Context(), node)
+	if err != nil {
+		return err
+	}
 	f.warnOfFormulas(cmd, names)
 
 	var (
@@ -307,6 +311,7 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *apiclient.Cl
 			}
 			if err == nil {
 				added++
+				revived.add(&user)
 				err = f.printSecrets(cmd.OutOrStdout(), []string{name, secret})
 			}
 			if err != nil {
@@ -319,6 +324,7 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *apiclient.Cl
 
 	err = cmp.Or(group.Wait(), cmd.Context().Err())
 	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added)
+	revived.print(cmd.ErrOrStderr())
 	warnings.print(cmd.ErrOrStderr())
 	warnOfNoRights(cmd.ErrOrStderr(), denied, "foxmq user permit --cluster NAME 'all TOPIC' allows something")
 	if len(failed) > 0 {
