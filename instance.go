@@ -97,6 +97,7 @@ type instance struct {
 
 	digests        *access.Digester
 	accessExchange *access.Exchange
+	askHidden      *hiddenQuestion
 	askRoster      *rpc.Question[rosterRequest, users.RosterPage]
 
 	revoked    *revoked.List
@@ -223,6 +224,7 @@ func (i *instance) connectParts() error {
 	i.mesh = i.newMesh()
 	i.members = i.newMembers()
 	i.accessExchange = i.newAccessExchange()
+	i.askHidden = i.defineHiddenQuestion()
 	i.askRoster = i.defineRosterQuestion()
 	i.connectLogins()
 	i.filler = history.NewFiller(i.history, i.members, i.leavers, i.node.Do)

@@ -43,6 +43,7 @@ func (i *instance) accessContent() access.Content {
 func (i *instance) accessFilesChanged() {
 	i.broker.FilesChanged()
 	i.digests.Renew()
+	i.clusterUsers.LocalChanged()
 	i.warnOfOpenLogins()
 }
 

@@ -67,6 +67,7 @@ func TestEveryAccessPartIsCompared(t *testing.T) {
 		}
 
 		o.BindClientIDs, o.AllowAnonymousLogin, o.TLSRequireClientCert = true, false, true
+		o.UnlistedNames = "refuse"
 		o.MQTTS, o.MQTTSAddr = true, "127.0.0.1:0"
 		o.TLSClientCAFile = put(t, dir, "clients.pem", authority(t, time.Hour))
 		o.TLSClientCRLFile = o.TLSClientCAFile
@@ -76,7 +77,7 @@ func TestEveryAccessPartIsCompared(t *testing.T) {
 	})
 	f := c.AddFollower()
 
-	const allButSameAccess = 11
+	const allButSameAccess = 12
 	kit.Await(t, "all nodes see all differences", func() bool {
 		return len(c.Server(0).Status().Configuration.Differences) == allButSameAccess &&
 			len(c.Server(1).Status().Configuration.Differences) == allButSameAccess &&

@@ -49,6 +49,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Host:         i.node,
 		Broker:       i.broker,
 		Invite:       i.invite,
+		Hidden:       i.hiddenUsers,
 		History:      i.history,
 		KeepStream:   i.historySettings.Keep,
 		Dial:         func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },

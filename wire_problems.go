@@ -21,6 +21,7 @@ func (i *instance) configuration() status.Configuration {
 			i.listeners.Refusals(), i.id.Refusals(), i.bridges.RefusedFiles()),
 		Unapplied:      i.sources.Unapplied(),
 		Differences:    i.accessExchange.Differences(),
+		HiddenUsers:    i.clusterUsers.Hidden(),
 		AccessDeadline: i.accessState().Deadline,
 	}
 	c.AddLifetimes(slices.Concat(i.listeners.Lifetimes(), i.sources.Lifetimes(), i.bridges.Lifetimes())...)

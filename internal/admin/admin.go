@@ -113,6 +113,10 @@ type Config struct {
 	Dial       func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
 	Users      Users                                   // for /v1/users
 
+	// Hidden returns the nodes on which users.toml hides the cluster's user of that name, or for an
+	// empty name any user, by the user's name. Nodes that cannot be asked are missing. It may be nil.
+	Hidden func(ctx context.Context, name string) map[string][]int
+
 	// For /v1/files.
 	Configured func() Configured
 

@@ -61,6 +61,8 @@ type User struct {
 	MayNothing     bool            `json:"may_nothing,omitzero" jsonschema:"only in responses: the user can do nothing, since neither its rules nor the default rules allow anything"`
 	Warnings       []string        `json:"warnings,omitempty" jsonschema:"only in responses: up to ten rules that have no effect, and why; a list has about 1,000 at most. For one user also what trust.toml forbids although it is permitted"`
 
+	HiddenOn []int `json:"hidden_on,omitempty" jsonschema:"only in responses: some nodes whose users.toml has this name, and decides instead"`
+
 	Version string `json:"permissions_version,omitzero" jsonschema:"identifies acl and is_superuser when one user is read; a PATCH that has it gets status 409 if they have changed since"`
 
 	ChangedBy        *int  `json:"changed_by,omitzero" jsonschema:"only in lists: the member that last stored the user; absent if unknown"`
@@ -108,26 +110,32 @@ func (s *Server) userRoutes() []route {
 	)
 }
 
-func (s *Server) listUsers(_ context.Context, q *usersQuery) (UserList, error) {
+func (s *Server) listUsers(ctx context.Context, q *usersQuery) (UserList, error) {
 	index := s.cfg.Node.Index()
 	list := s.cfg.Users.List(q.After)
 	list.Index = index
+
+	hidden := s.hidden(ctx, "")
+	for i := range list.Users {
+		list.Users[i].hideOn(hidden[list.Users[i].Name])
+	}
 	return list, nil
 }
 
-func (s *Server) showUser(_ context.Context, in *userPath) (User, error) {
+func (s *Server) showUser(ctx context.Context, in *userPath) (User, error) {
 	u, err := s.cfg.Users.Get(in.Name)
 	u.Version = u.permissionsVersion()
-	return u, err
+	return s.withHidden(ctx, u, err)
 }
 
 func (s *Server) addUser(ctx context.Context, in *newUser) (User, error) {
 	addLogField(ctx, "user", in.Body.Name)
-	return s.cfg.Users.Add(ctx, in.Body)
+	u, err := s.cfg.Users.Add(ctx, in.Body)
+	return s.withHidden(ctx, u, err)
 }
 
 func (s *Server) changeUser(ctx context.Context, in *userChange) (User, error) {
-	return s.cfg.Users.Change(ctx, in.Name, func(u *User) error {
+	changed, err := s.cfg.Users.Change(ctx, in.Name, func(u *User) error {
 		version := u.permissionsVersion()
 		err := decodeJSON(in.Body, u)
 		if err == nil && users.Normal(u.Name) != users.Normal(in.Name) {
@@ -145,6 +153,7 @@ func (s *Server) changeUser(ctx context.Context, in *userChange) (User, error) {
 		}
 		return nil
 	})
+	return s.withHidden(ctx, changed, err)
 }
 
 // May reports whether a client may publish or subscribe. An error means that this cannot

@@ -41,7 +41,7 @@ func (s *Server) userRemovalRoutes() []route {
 		operation("GET /v1/removed-users", tokens.Viewer,
 			"The removed users whose rules still limit logins under their names", s.listRemovedUsers),
 		operation("GET /v1/removed-users/{name...}", tokens.Viewer, "The rules and limits of a removed user",
-			func(_ context.Context, in *userPath) (User, error) { return s.cfg.Users.Removed(in.Name) }),
+			s.showRemovedUser),
 		operation("DELETE /v1/removed-users/{name...}", tokens.Administrator,
 			"Forget the rules of a removed user; logins under its name may gain rights", ordered(s.forgetUser)),
 	)
@@ -56,8 +56,16 @@ func (s *Server) removeUser(w http.ResponseWriter, r *http.Request, in *userPath
 
 	_, notKept := s.cfg.Users.Removed(in.Name)
 	w.Header()[warningHeader] = RemovalWarnings(in.Name, notKept == nil)
+	if u, _ := s.withHidden(r.Context(), User{Name: in.Name}, nil); u.StillInFile() != "" {
+		w.Header().Add(warningHeader, u.StillInFile())
+	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
+}
+
+func (s *Server) showRemovedUser(ctx context.Context, in *userPath) (User, error) {
+	u, err := s.cfg.Users.Removed(in.Name)
+	return s.withHidden(ctx, u, err)
 }
 
 func (s *Server) listRemovedUsers(_ context.Context, q *usersQuery) (UserList, error) {

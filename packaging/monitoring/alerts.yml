@@ -187,6 +187,13 @@ groups:
         annotations:
           summary: "A member may allow what other members refuse"
           description: Give all members the same files and flags. foxmq status says which differ.
+      - alert: FoxMQUserHidden
+        expr: max by (job) (foxmq_problems{kind="user_hidden"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "users.toml hides a user of the cluster"
+          description: Its password and rules in the cluster do not apply. foxmq status names it. Remove one of the two.
       - alert: FoxMQTrustNotInForce
         expr: foxmq_problems{kind=~"trust_not_in_force|trust_file_refused"} > 0
         for: 2m

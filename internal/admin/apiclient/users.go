@@ -29,6 +29,11 @@ func (c *Client) Users(ctx context.Context) ([]admin.User, error) {
 	return c.listUsers(ctx, "/v1/users")
 }
 
+// User returns one user of the cluster.
+func (c *Client) User(ctx context.Context, name string) (admin.User, error) {
+	return call[admin.User](ctx, c, http.MethodGet, userPath(name), nil)
+}
+
 // RemovedUsers lists the removed users whose rules the cluster keeps.
 func (c *Client) RemovedUsers(ctx context.Context) ([]admin.User, error) {
 	return c.listUsers(ctx, "/v1/removed-users")

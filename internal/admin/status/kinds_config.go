@@ -23,6 +23,7 @@ type Configuration struct {
 	Lifetimes      []tlsutil.Lifetime
 	FirstExpiry    time.Time           // of the Lifetimes; zero if there are none
 	Differences    []access.Difference // on a member
+	HiddenUsers    []string            // the users of the cluster whose names users.toml has too
 	AccessDeadline time.Time           // on a follower; see access.State
 }
 
@@ -76,6 +77,19 @@ var configKinds = []kind{{
 	find: func(l *check) {
 		for _, d := range l.Configuration.Differences {
 			l.report(true, d.Part.String(), "%s", describeDifference(d))
+		}
+	},
+}, {
+	name: "user_hidden", alert: "FoxMQUserHidden", severity: inspect.Warning, cluster: true,
+	title:  "users.toml hides a user of the cluster",
+	remedy: "remove the user from users.toml, or from the cluster",
+	find: func(l *check) {
+		for _, name := range l.Configuration.HiddenUsers {
+			if l.mayName() {
+				subject := fmt.Sprintf("user %q", name)
+				l.report(true, subject, "%s is in users.toml, so its password and rules in the cluster do not apply",
+					subject)
+			}
 		}
 	},
 }}

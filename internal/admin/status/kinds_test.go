@@ -143,6 +143,7 @@ func faults() map[string]func(*scene) {
 		"batches_forged":          func(s *scene) { s.Node.Batches.Forged = s.count },
 
 		"restart_needed": func(s *scene) { s.Configuration.Unapplied = []string{"mqtts"} },
+		"user_hidden":    func(s *scene) { s.Configuration.HiddenUsers = []string{"ann"} },
 		"file_refused": func(s *scene) {
 			s.Configuration.Refusals = slices.Repeat([]files.Refusal{{File: "foxmq.toml", Cause: files.ErrGone}}, 2)
 		},

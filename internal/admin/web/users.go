@@ -55,9 +55,12 @@ func removeUser(v *visit) (next, outcome string, err error) {
 
 	name := v.Query.Get("name")
 	outcome = "Removed the user " + short(name) + "."
-	_, notKept := get[admin.User](v, v.path("/v1/removed-users/$name"))
+	removed, notKept := get[admin.User](v, v.path("/v1/removed-users/$name"))
 	if warnings := admin.RemovalWarnings(name, notKept == nil); warnings != nil {
 		outcome += " " + strings.Join(container.Map(warnings, sentence), " ")
+	}
+	if warning := removed.StillInFile(); warning != "" {
+		outcome += " Warning: " + warning + "."
 	}
 
 	left, err := get[admin.TimerCount](v, v.path("/v1/timers/users/$name"))

@@ -95,7 +95,21 @@ func (e *Exchange) Receive(member int, digests Digests) {
 }
 
 // Differences compares this member and those that are connected to it.
-func (e *Exchange) Differences() []Difference {
+func (e *Exchange) Differences() []Difference { return Differences(e.reports()) }
+
+// Unlike returns the connected members that report another content of a part than this member has.
+func (e *Exchange) Unlike(part Part) (members []int) {
+	reports := e.reports()
+	own := reports[e.Self].of(part)
+	for member, digests := range reports {
+		if d := digests.of(part); d != own && d != unknown {
+			members = append(members, member)
+		}
+	}
+	return members
+}
+
+func (e *Exchange) reports() Reports {
 	reports := Reports{e.Self: e.Own()}
 	for _, link := range e.Links() {
 		_, outdated := e.outdated.Load(link.Member)
@@ -103,5 +117,5 @@ func (e *Exchange) Differences() []Difference {
 			reports[link.Member] = digests.(Digests)
 		}
 	}
-	return Differences(reports)
+	return reports
 }

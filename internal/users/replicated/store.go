@@ -71,6 +71,7 @@ type Store struct {
 
 	ceilings map[string]*user      // the rules of removed users, by name; guarded by mu
 	guests   map[string]*guestName // by normalized name; guarded by mu
+	hidden   map[string]bool       // the names that users.toml has too; guarded by mu
 }
 
 // user is a user who exists, or has existed.
@@ -110,6 +111,7 @@ func New(config Config) *Store {
 		byName:   map[string]*user{},
 		ceilings: map[string]*user{},
 		guests:   map[string]*guestName{},
+		hidden:   map[string]bool{},
 	}
 	s.none, _ = newRules(nil)                     // an empty list is always valid
 	s.super, _ = newRules(users.SuperuserRules()) // these are valid
@@ -168,6 +170,7 @@ func (s *Store) set(name string, e *effect.KeyValue) (u *user, before *record) {
 	if r == nil {
 		s.remove(u)
 	}
+	s.noteHidden(name)
 	if name == users.Everyone {
 		s.everyone.Store(s.byName[name])
 	}

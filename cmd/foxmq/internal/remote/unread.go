@@ -29,8 +29,8 @@ var Service = struct{ Dir, DataDir, Addr string }{packagedDir, "/var/lib/foxmq",
 // IsServiceDir reports whether dir is the configuration directory of the packages' service.
 func IsServiceDir(dir string) bool { return Service.Dir != "" && sameFile(dir, Service.Dir) }
 
-// lookTimeout limits the wait for a node that hangs.
-const lookTimeout = 2 * time.Second
+// LookTimeout limits the wait for a node that hangs.
+const LookTimeout = 2 * time.Second
 
 // LocalFile is a configuration file that a command edits.
 type LocalFile struct {
@@ -135,7 +135,7 @@ func askForDir(ctx context.Context) (dir string, runs bool) {
 	if addr == "" {
 		return "", false
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, LookTimeout)
 	defer cancel()
 
 	node := &apiclient.Client{Addr: addr, Local: true}

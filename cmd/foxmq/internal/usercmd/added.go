@@ -54,10 +54,6 @@ func warnOfNoRights(out io.Writer, names []string, remedy string) {
 		return
 	}
 
-	who := fmt.Sprintf("user %q", names[0])
-	if len(names) > 1 {
-		who += fmt.Sprintf(" and %d more", len(names)-1)
-	}
-	output.Warn(out, who+" may neither publish nor subscribe; such messages are refused or dropped")
+	output.Warn(out, firstAndCount(names)+" may neither publish nor subscribe; such messages are refused or dropped")
 	fmt.Fprintln(out, "foxmq: hint:", remedy)
 }

@@ -80,6 +80,7 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, path string, copyAC
 	group.SetLimit(apiclient.RequestsAtATime)
 	var counts importCounts
 	var warnings userWarnings
+	var hidden hiddenUsers
 	for _, user := range file {
 		group.Go(func() error {
 			added, err := add(ctx, user.Name, user.Hash)
@@ -88,7 +89,7 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, path string, copyAC
 			}
 			counts.add(&added)
 			revived.add(&added)
-			warnings.add(user.Name, added.Warnings)
+			warnings.add(user.Name, hidden.add(&added))
 			return nil
 		})
 	}
@@ -96,6 +97,7 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, path string, copyAC
 
 	counts.print(cmd.ErrOrStderr())
 	revived.print(cmd.ErrOrStderr())
+	hidden.print(cmd.ErrOrStderr())
 	warnings.print(cmd.ErrOrStderr())
 	if weak > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: %d hashes are weak; each is replaced when its user logs in\n",

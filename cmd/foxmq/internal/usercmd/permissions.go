@@ -246,6 +246,7 @@ file beside users.toml.`
 			}
 			a = a.Within(ruling)
 		}
+		warnOfTwoUsers(cmd, node, path, q.User, store.Knows(q.User))
 
 		if !a.May {
 			fmt.Fprintln(cmd.OutOrStdout(), "no:", a.Why)

@@ -78,8 +78,13 @@ func reportKeptRules(cmd *cobra.Command, node *apiclient.Client, user string) re
 		return remote.Advice{}
 	}
 
-	_, err := node.RemovedUser(cmd.Context(), user)
+	kept, err := node.RemovedUser(cmd.Context(), user)
 	switch {
+	case err == nil && kept.StillInFile() != "":
+		return remote.Advice{
+			Warning: kept.StillInFile(),
+			Remedy:  fmt.Sprintf("to end that, run foxmq user remove %s on that file", output.ShellWord(user)),
+		}
 	case err == nil:
 		fmt.Fprintln(cmd.ErrOrStderr(), rulesStay)
 		return remote.Advice{}
@@ -157,8 +162,19 @@ func removeFromFile(cmd *cobra.Command, path, user string) error {
 	if left.noUsers {
 		last.Warning = "that was the file's last user; a node without users that admits anonymous clients ignores names"
 	}
-	printAdvice(out, file, advice, last)
+	printAdvice(out, file, uncoveredUser(cmd.Context(), path, user), advice, last)
 	return nil
+}
+
+// uncoveredUser warns if a user that was removed from a users.toml has hidden a user of the cluster.
+func uncoveredUser(ctx context.Context, path, user string) (advice remote.Advice) {
+	remote.AskReaderOf(ctx, filepath.Dir(path), func(ctx context.Context, node *apiclient.Client) {
+		if _, err := node.User(ctx, user); err == nil {
+			advice.Warning = "the cluster has a user of this name too, whose password and rules apply from now on"
+			advice.Remedy = fmt.Sprintf("if it must go too, run foxmq user remove --cluster %s", output.ShellWord(user))
+		}
+	})
+	return advice
 }
 
 // printIfUnread prints the advice about a file that a command has not changed, if it may be the wrong one.

@@ -257,6 +257,7 @@ func (f *secretFlags) addDevicesToFile(cmd *cobra.Command, path string, truncate
 		return hint.With(err, "no user was added; discard the secrets that were printed")
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "wrote %d users to %s\n", len(added), path)
+	warnOfHiding(cmd, path, added...)
 	warnOfRights(cmd, path, added...)
 	return nil
 }
@@ -293,6 +294,7 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *apiclient.Cl
 		failed []string
 	)
 	var warnings userWarnings
+	var hidden hiddenUsers
 	group, ctx := errgroup.WithContext(cmd.Context())
 	group.SetLimit(apiclient.RequestsAtATime)
 	for _, name := range names {
@@ -302,7 +304,7 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *apiclient.Cl
 			}
 			secret, hash := f.newSecret()
 			user, err := node.AddUser(context.WithoutCancel(ctx), name, hash)
-			warnings.add(name, user.Warnings)
+			warnings.add(name, hidden.add(&user))
 
 			mu.Lock()
 			defer mu.Unlock()
@@ -325,6 +327,7 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *apiclient.Cl
 	err = cmp.Or(group.Wait(), cmd.Context().Err())
 	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added)
 	revived.print(cmd.ErrOrStderr())
+	hidden.print(cmd.ErrOrStderr())
 	warnings.print(cmd.ErrOrStderr())
 	warnOfNoRights(cmd.ErrOrStderr(), denied, "foxmq user permit --cluster NAME 'all TOPIC' allows something")
 	if len(failed) > 0 {

@@ -25,7 +25,7 @@ import (
 func trustRuling(
 	cmd *cobra.Command, node *apiclient.Client, dir string, asked, translated users.Question,
 ) (*trustplan.Ruling, error) {
-	if !node.Local || os.Getenv(config.Variable("admin-addr")) != "" {
+	if isNamed(node) {
 		// This question has never needed a running node, so a failure is no error.
 		if a, err := node.May(cmd.Context(), &asked); err == nil && a.Trust != nil {
 			return a.Trust, nil
@@ -38,6 +38,11 @@ func trustRuling(
 	}
 	translated.User = users.Normal(translated.User)
 	return trustplan.May(file.Rules, &translated), nil
+}
+
+// isNamed reports whether a flag or a variable has named the node.
+func isNamed(node *apiclient.Client) bool {
+	return !node.Local || os.Getenv(config.Variable("admin-addr")) != ""
 }
 
 // warnOfTrustFile says what the trust.toml in dir forbids the users that were added to the store.

@@ -65,6 +65,7 @@ secret cannot be shown again later.`
 			return err
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
+		warnOfHiding(cmd, path, users.Credential{Name: name})
 		warnOfRights(cmd, path, users.Credential{Name: name})
 		return printSecret(cmd, secret)
 	}
