@@ -173,10 +173,9 @@ type Options struct {
 	// A running node keeps its last rules. To allow everything, write default = "allow" in the file.
 	RequirePermissions bool `flag:"require-permissions" group:"Access" help:"refuse to start if permissions.toml is missing or empty"`
 
-	// What happens to a login by certificate or trusted network whose name is in neither users.toml,
-	// permissions.toml, the cluster nor a user source. "allow": it has the rules of '*', or the default.
-	// "refuse": it is refused, also if it is a removed user. Set this on all nodes.
-	UnlistedNames string `flag:"unlisted-names" group:"Access" is:"what" default:"allow" of:"allow,refuse" help:"what happens to a login by certificate or trusted network whose name no user, entry or source has: allow, or refuse"`
+	// With "refuse", a login by certificate or trusted network needs its name in users.toml,
+	// permissions.toml, the cluster or a user source. Set this on all nodes.
+	UnlistedNames string `flag:"unlisted-names" group:"Access" is:"what" default:"allow" of:"allow,refuse" help:"allow or refuse certificates and trusted clients whose name no user, entry or source has"`
 
 	// What happens to a forbidden or invalid message whose sender cannot be told, as in MQTT 3.
 	// "disconnect": the connection is closed. "drop": the message is acknowledged, dropped and shown

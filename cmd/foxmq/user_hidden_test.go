@@ -64,6 +64,7 @@ func TestChangesOfTheFileTellOfTheClustersUser(t *testing.T) {
 	expectTyped(t, "user add --cluster fan secret", exit.OK, "")
 	expectTyped(t, "user add fan secret -O "+file, exit.OK, `the cluster has user "fan" too`)
 	awaitTyped(t, "status", problem)
+	expectTyped(t, "user may fan publish a -f "+file, exit.OK, "users.toml on node 0 has this name")
 
 	expectTyped(t, "user remove fan -f "+file, exit.OK, "the cluster has a user of this name too")
 	kit.Await(t, "the problem ends", func() bool {

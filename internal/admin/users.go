@@ -61,7 +61,7 @@ type User struct {
 	MayNothing     bool            `json:"may_nothing,omitzero" jsonschema:"only in responses: the user can do nothing, since neither its rules nor the default rules allow anything"`
 	Warnings       []string        `json:"warnings,omitempty" jsonschema:"only in responses: up to ten rules that have no effect, and why; a list has about 1,000 at most. For one user also what trust.toml forbids although it is permitted"`
 
-	HiddenOn []int `json:"hidden_on,omitempty" jsonschema:"only in responses: some nodes whose users.toml has this name, and decides instead"`
+	HiddenOn []int `json:"hidden_on,omitempty" jsonschema:"only in responses: nodes whose users.toml hides this user"`
 
 	Version string `json:"permissions_version,omitzero" jsonschema:"identifies acl and is_superuser when one user is read; a PATCH that has it gets status 409 if they have changed since"`
 

@@ -75,6 +75,14 @@ func listenerOf(addr string) string {
 
 // IsRunning reports whether a node with an admin listener runs with this configuration directory. It
 // knows nothing of one whose data directory was given by a flag.
-func IsRunning(dir string) bool {
-	return slices.ContainsFunc(dataDirs(dir), func(data string) bool { return tokens.Addr(data) != "" })
+func IsRunning(dir string) bool { return RunningAddr(dir) != "" }
+
+// RunningAddr returns the address of the admin listener of a node for which IsRunning holds, or "".
+func RunningAddr(dir string) string {
+	for _, data := range dataDirs(dir) {
+		if addr := tokens.Addr(data); addr != "" {
+			return addr
+		}
+	}
+	return ""
 }

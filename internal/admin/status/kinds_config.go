@@ -82,7 +82,7 @@ var configKinds = []kind{{
 }, {
 	name: "user_hidden", alert: "FoxMQUserHidden", severity: inspect.Warning, cluster: true,
 	title:  "users.toml hides a user of the cluster",
-	remedy: "remove the user from users.toml, or from the cluster",
+	remedy: "remove one of the two users",
 	find: func(l *check) {
 		for _, name := range l.Configuration.HiddenUsers {
 			if l.mayName() {

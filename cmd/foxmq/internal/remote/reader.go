@@ -24,12 +24,15 @@ func AskReaderOf(ctx context.Context, dir string, ask func(context.Context, *api
 	}
 
 	var nodes Nodes
-	switch site, isSpread := setup.SiteOf(dir); {
-	case apiclient.IsRunning(dir):
+	addr := apiclient.RunningAddr(dir)
+	site, isSpread := setup.SiteOf(dir)
+	switch {
+	case addr != "":
 		if access.Token == "" {
 			access.TokenOf = apiclient.ConfiguredToken(dir)
 		}
-		nodes = Nodes{LocalClient(access, dir)}
+		nodes = Nodes{access.Client(addr)}
+		nodes[0].Local = true
 	case isSpread && os.Getenv(config.Variable("admin")) != "" && sameFile(site, nearbySite()):
 		nodes = DefaultNodes(access, dir)
 	default:

@@ -46,10 +46,7 @@ cluster stores; all nodes then close the user's connections at once.
 
 A certificate, a trusted network or a user source can still admit the name; only a ban or revocation
 locks it out. The user's rules and limits still limit such logins, until it is added again or "foxmq
-user forget" drops them. Its entry in permissions.toml may be deleted before or after the user.
-
-The user's persistent sessions stay, and the next user of that name can get their waiting messages.
-"foxmq session remove --user USERNAME" deletes them.
+user forget" drops them. Its persistent sessions stay.
 
 The user's timers still publish their messages. With --cluster the command warns of them, and
 --cancel-timers cancels them, including those that the user's wills set. That also works for a user

@@ -27,7 +27,7 @@ func newUserImport() *cobra.Command {
 	cmd := cmdline.NewCommand("import FILE", "Add the users of a password file to the whole cluster")
 	cmd.Long = `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's
 password_file. Users that already exist in the cluster are not changed, so an import can be
-repeated. A removed user that is still in the file comes back, and the command names it.
+repeated. It names the removed users that it brings back.
 
 The users have the rules of the special user *. With --copy-acl, those whom the node's Mosquitto
 source knows get a copy of their rights there instead.`
