@@ -267,7 +267,7 @@ func remainingTimers(ctx context.Context, node *apiclient.Client, user string) r
 	case count.Timers > 0:
 		return remote.Advice{
 			Warning: fmt.Sprintf("%s of user %q will still be published", timersText(count.Timers), user),
-			Remedy:  fmt.Sprintf("foxmq user remove --cluster %s --cancel-timers prevents that", output.ShellWord(user)),
+			Remedy:  "foxmq user remove --cluster " + output.ShellWord(user) + " --cancel-timers prevents that",
 		}
 	}
 	return remote.Advice{}
