@@ -178,6 +178,8 @@ func (m *Machine) executeForNode(cmd command.Command, res *effect.Result) effect
 	// Users and their clients.
 	case *command.Put:
 		return m.keyValues.Put(c, res)
+	case *command.SetMarks:
+		return m.marks.Set(c, res)
 	case *command.SetQuota:
 		return m.accounts.SetQuota(c, res)
 	case *command.Ban:

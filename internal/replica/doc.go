@@ -25,6 +25,7 @@
 //	bridges     the owners and positions of bridges
 //	claims      lines of connections for names, with tokens and leases
 //	keyvalue    users, ceilings, erasures, and the list of unordered topics
+//	marks       what each member has seen of the users of users.toml
 //	once        the IDs of recent messages
 //	timers      delayed messages
 //

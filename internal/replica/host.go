@@ -52,6 +52,10 @@ func (h host) IsConnected(conn command.Conn, client, user string) bool {
 
 func (h host) Members() event.Members { return h.m.members.list.Size() }
 
+// For marks.
+
+func (h host) IsMember(number int) bool { return h.m.members.list.Slot(number) >= 0 }
+
 // For timers.
 
 func (h host) QueueRefuses(msg *command.Message) bool {

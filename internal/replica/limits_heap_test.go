@@ -219,6 +219,9 @@ var fillers = map[string]filler{
 		return p.then(deviceFails, c, subscription(2, filter), &command.SteerWorker{Connection: 2, Filter: filter})
 	},
 
+	"SetMarks": func(_ *priced, i int) command.Command {
+		return &command.SetMarks{Marks: []command.UserMark{{Name: fmt.Sprint(i), Value: "{}"}}}
+	},
 	"SetQuota": func(_ *priced, i int) command.Command { return &command.SetQuota{User: padded(i, 128)} },
 	"Ban":      func(_ *priced, i int) command.Command { return banOf(i) },
 	"Unban": func(p *priced, i int) command.Command {

@@ -47,6 +47,7 @@ func (m *Machine) CountedBytes() int64 {
 		m.sessions.unchargedBytes +
 		m.bans.CountedBytes() +
 		m.bridges.CountedBytes() +
+		m.marks.CountedBytes() +
 		m.followers.admission.CountedBytes()
 }
 

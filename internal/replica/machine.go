@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/keyvalue"
 	"github.com/foxmq/foxmq/internal/replica/limit"
+	"github.com/foxmq/foxmq/internal/replica/marks"
 	"github.com/foxmq/foxmq/internal/replica/once"
 	"github.com/foxmq/foxmq/internal/replica/record"
 	"github.com/foxmq/foxmq/internal/replica/step"
@@ -31,6 +32,7 @@ type Machine struct {
 	claims      claims.Table
 	corrections corrections.Table
 	keyValues   keyvalue.Table
+	marks       marks.Table
 	once        once.Table
 	timers      timers.Table
 
@@ -90,6 +92,7 @@ func New(members int, limits limit.Limits) *Machine {
 	m.claims = claims.New(s, &m.accounts, host{m})
 	m.corrections = corrections.New(s, host{m})
 	m.keyValues = keyvalue.New(s, host{m})
+	m.marks = marks.New(s, host{m})
 	m.once = once.New(s, &m.accounts)
 	m.timers = timers.New(s, &m.accounts, host{m})
 

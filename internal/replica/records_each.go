@@ -56,6 +56,7 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	m.bans.EachRecord(w.emit)
 	m.bridges.EachRecord(w.emit)
 	m.keyValues.EachRecord(w.emit)
+	m.marks.EachRecord(w.emit)
 	w.emit(&m.members.authorsSince)
 	m.accounts.EachRecord(w.emit)
 }

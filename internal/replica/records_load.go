@@ -173,6 +173,7 @@ var recordReaders = [256]func(*loader) record.Record{
 	record.KindQuota:       func(l *loader) record.Record { return l.machine.accounts.LoadQuota(&l.Reader) },
 	record.KindOnce:        func(l *loader) record.Record { return l.machine.once.Load(&l.Reader) },
 	record.KindCorrections: func(l *loader) record.Record { return l.machine.corrections.Load(&l.Reader) },
+	record.KindMarks:       func(l *loader) record.Record { return l.machine.marks.Load(&l.Reader) },
 	record.KindClaims:      func(l *loader) record.Record { return l.claims.LoadTable(&l.Reader) },
 	record.KindClaimant:    func(l *loader) record.Record { return l.claims.LoadClaimant(&l.Reader) },
 	record.KindTicket:      func(l *loader) record.Record { return l.claims.LoadTicket(&l.Reader) },

@@ -57,6 +57,7 @@ var recordNames = map[byte]struct {
 	record.KindClock:        {"clock", keyOpaque},
 	record.KindOnce:         {"ID of message", keyNumber},
 	record.KindCorrections:  {"corrections of the time", keyOpaque},
+	record.KindMarks:        {"marks on a user", keyOpaque},
 	record.KindClaims:       {"claims", keyOpaque},
 	record.KindClaimant:     {"claimant", keyNumber},
 	record.KindTicket:       {"ticket", keyNumber},

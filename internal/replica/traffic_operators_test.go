@@ -27,7 +27,7 @@ func (x *traffic) operate() {
 		x.setQueue, x.setQueue, x.emptyQueue, x.runBridge,
 		x.voteOnLimits, x.offerMemory, x.voteOnTrust, x.changeMembers,
 		x.addFollower, x.changeFollower, x.suspect, x.restartMember, x.overload, x.recoverCluster,
-		x.correctTime, x.noteRestore,
+		x.correctTime, x.noteRestore, x.setMarks,
 	}
 	if i := x.IntN(len(operations)); x.uses(fmt.Sprint("operation ", i)) {
 		operations[i]()
@@ -50,6 +50,15 @@ func (x *traffic) vote(cmd command.Command) {
 			x.submit(member.Number, cmd)
 		}
 	}
+}
+
+func (x *traffic) setMarks() {
+	member := x.member()
+	mark := command.UserMark{Name: anyOf(x, "ann", "bob"), Member: member, Value: anyOf(x, "", "a", "a", "b")}
+	if x.oneIn(5) {
+		mark.Member = x.IntN(8)
+	}
+	x.submit(member, &command.SetMarks{Marks: []command.UserMark{mark}, Spare: x.oneIn(2)})
 }
 
 func (x *traffic) correctTime() {

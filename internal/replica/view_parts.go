@@ -43,6 +43,9 @@ func (m *Machine) Bans(f func(*effect.BanEntry)) { m.bans.Each(f) }
 // Entries is [keyvalue.Table.Each].
 func (m *Machine) Entries(f func(*effect.KeyValue)) { m.keyValues.Each(f) }
 
+// Marks is [marks.Table.Each].
+func (m *Machine) Marks(f func(*effect.KeyValue)) { m.marks.Each(f) }
+
 // Unordered is [keyvalue.Table.Unordered].
 func (m *Machine) Unordered() *keyvalue.Unordered { return m.keyValues.Unordered() }
 

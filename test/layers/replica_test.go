@@ -13,7 +13,7 @@ var replicaLayers = []string{
 	"leaf loss lthash",
 	"limit", "command", "effect", "record", "step", "account",
 	"parttest",
-	"admission bans bridges claims corrections keyvalue once timers",
+	"admission bans bridges claims corrections keyvalue marks once timers",
 	".",
 	"timely",
 }

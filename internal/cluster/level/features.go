@@ -206,4 +206,5 @@ const (
 	TimeSteps      = Upgrades // consensus time follows a correction of the members' clocks
 	TimesOfDay     = Upgrades // a timer for a time of day counts outages
 	RestorePoints  = Upgrades // the state knows where the stream was last restored
+	Marks          = Upgrades // the state keeps what each member has seen of the users of users.toml
 )

@@ -70,6 +70,7 @@ var pinned = []struct {
 	{&ReportClock{}, []byte{114}, "parsed", ForAnyNode, no, no},
 	{&SetTime{}, []byte{115}, "parsed", ForAdministrators, no, yes},
 	{&Restored{}, []byte{116}, "parsed", ForAdministrators, no, no},
+	{&SetMarks{}, []byte{117}, "parsed", ForAdministrators, no, yes},
 	{&FreePacketID{}, []byte{84}, "parsed", ForScopes, no, yes},
 	{&TakeBacklog{}, []byte{86}, "parsed", ForScopes, yes, no},
 	{&CheckWill{}, []byte{85}, "parsed", ForAnyNode, yes, no},

@@ -90,7 +90,7 @@ func (d *digest) effect(e *Effect) {
 		d.session(e.Session)
 	case Banned, Unbanned:
 		d.ban(e.Ban)
-	case Changed:
+	case Changed, Marked:
 		d.entry(e.KeyValue)
 	case Subscribed, Unsubscribed:
 		d.numbers(uint64(len(e.Codes)))

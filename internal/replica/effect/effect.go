@@ -70,6 +70,8 @@ const (
 	// ShareForbidden: new rules of trust.toml have taken Conn out of a group or queue. Its node closes
 	// it with 0x87, since MQTT has no other way to say so.
 	ShareForbidden
+	// Marked: the marks on a user have changed. KeyValue has the name, and the new marks.List.
+	Marked
 )
 
 // Effect is one consequence of a transaction. Every node computes the same effects in the same
@@ -106,5 +108,5 @@ type Effect struct {
 	Session  *Session          // for Connected
 	Codes    []mqtt.ReasonCode // for Subscribed and Unsubscribed, in the command's order
 	Ban      *BanEntry         // for Banned and Unbanned, which have no Conn
-	KeyValue *KeyValue         // for Changed, which has no Conn
+	KeyValue *KeyValue         // for Changed and Marked, which have no Conn
 }

@@ -62,6 +62,8 @@ import "crypto/sha256"
 //	                                     remembered (once/records.go)
 //	corrections   -                      the steps of consensus time, the members' reports of their
 //	                                     clocks, and the last restore (corrections/records.go)
+//	marks         user                   what the members have seen of a user of users.toml
+//	                                     (marks/records.go)
 //	claims        -                      the last token, and the last number of a claimant or ticket
 //	                                     (claims/records.go)
 //	claimant      number                 a connection that has tickets, with its client ID and user
@@ -115,6 +117,7 @@ const (
 	KindClock       = 60
 	KindOnce        = 61
 	KindCorrections = 62
+	KindMarks       = 63
 	KindClaims      = 70
 	KindClaimant    = 71
 	KindTicket      = 72
