@@ -24,12 +24,12 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/trust/trustfile"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/node/capacity"
 	"github.com/foxmq/foxmq/internal/node/revoked"
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/logging"
@@ -180,9 +180,9 @@ func (i *instance) checkData() error {
 
 	_, notesErr := store.ReadNotes(dir)
 	_, _, indexErr := store.ReadBackupIndex(dir)
-	rosterErr := new(users.Roster).Read(filepath.Join(dir, users.RosterFile))
+	_, marksErr := removed.HasAny(dir)
 	_, revokedErr := revoked.Open(i.log, i.id.RevokedFiles()...)
-	return errors.Join(notesErr, indexErr, rosterErr, revokedErr)
+	return errors.Join(notesErr, indexErr, marksErr, revokedErr)
 }
 
 // checkTrustFile returns why a member would not vote for its trust.toml, if it has one.

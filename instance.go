@@ -98,7 +98,6 @@ type instance struct {
 	digests        *access.Digester
 	accessExchange *access.Exchange
 	askHidden      *hiddenQuestion
-	askRoster      *rpc.Question[rosterRequest, users.RosterPage]
 
 	revoked    *revoked.List
 	voter      *trustvote.Voter
@@ -139,7 +138,7 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 		return nil, err
 	}
 
-	err = i.keepRoster()
+	err = i.openRemovedUsers()
 	if err == nil {
 		err = i.connectParts()
 	}
@@ -215,9 +214,6 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
-	if i.node.Node().Joining() {
-		i.users.MarkNewcomer()
-	}
 
 	i.voter = i.newVoter()
 	i.othersKeys = i.newKeySearch()
@@ -225,7 +221,6 @@ func (i *instance) connectParts() error {
 	i.members = i.newMembers()
 	i.accessExchange = i.newAccessExchange()
 	i.askHidden = i.defineHiddenQuestion()
-	i.askRoster = i.defineRosterQuestion()
 	i.connectLogins()
 	i.filler = history.NewFiller(i.history, i.members, i.leavers, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.poolCounts)
@@ -312,7 +307,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 
 	group.Go(func() error { return i.runNode(core) })
 	group.Go(func() error { return i.store.Run(core) })
-	group.Go(func() error { return i.users.Run(core, i.accessFilesChanged) })
+	group.Go(func() error { return i.logins.RunFiles(core, i.accessFilesChanged) })
 	group.Go(func() error { return i.sources.Run(core, i.accessFilesChanged) })
 	group.Go(func() error { return i.clusterUsers.Run(core) })
 	group.Go(func() error { return i.tracer.Run(core) })
@@ -334,7 +329,8 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { return i.gossip.Run(core) })
 	group.Go(func() error { return i.gossip.UpdateBook(core) })
 	group.Go(func() error { status.LogMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
-	group.Go(func() error { i.completeRoster(core); return nil })
+	group.Go(func() error { i.askForRemovedUsers(core); return nil })
+	group.Go(func() error { i.logins.Removed.Run(core, i.node.CaughtUp()); return nil })
 	group.Go(func() error { i.digestAccess(core); return nil })
 	if i.id.Follower {
 		group.Go(func() error { return i.locator.Run(core, i.gossip.Transport) })

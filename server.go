@@ -61,7 +61,6 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/inproc"
 	"github.com/foxmq/foxmq/internal/node/capacity"
 	"github.com/foxmq/foxmq/internal/platform"
-	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/logging"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -74,7 +73,6 @@ type Server struct {
 	log       *zap.Logger
 	inside    *listener.Handoff // passes connections from Dial, Client and Serve to the current instance
 	sources   *sources.Sources
-	roster    users.Roster
 	losses    savedLosses
 	asked     *capacity.Limits // the limits of the cluster that this node asks for
 	hooks     broker.Hooks

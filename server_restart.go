@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -65,7 +66,6 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 		s.log.Error("this node cannot use its state; it keeps its data until it has a member's", zap.Error(err))
 		s.replacing.unusable = err
 	case id.Peers() && isBadData(err):
-		s.rescueRoster(id.DataDir)
 		err := s.setAside(id.DataDir, err)
 		return err == nil, err
 	case errors.Is(err, ErrRemoved):
@@ -99,6 +99,10 @@ func (s *Server) setAside(dir string, why error) error {
 	aside, err := store.SetAside(dir, time.Now().UTC().Format(store.AsideTime))
 	if err != nil {
 		return errors.Join(why, err)
+	}
+
+	if err := removed.Copy(aside, dir); err != nil {
+		s.log.Error("rules of removed users cannot be read; logins under their names may gain rights", zap.Error(err))
 	}
 
 	kept := zap.String("kept_in", aside)

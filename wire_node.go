@@ -184,7 +184,10 @@ func (i *instance) lostDataDir() string {
 }
 
 // levelRaised makes gossip refuse peers that do not support the new machine level.
-func (i *instance) levelRaised(uint64) { i.gossip.Raise() }
+func (i *instance) levelRaised(uint64) {
+	i.gossip.Raise()
+	i.logins.Removed.Wake()
+}
 
 // keyInUse reports whether another process uses this node's key.
 func (i *instance) keyInUse() bool { return i.gossip.Stats().Doubles > 0 }

@@ -22,6 +22,7 @@ func (i *instance) configuration() status.Configuration {
 		Unapplied:      i.sources.Unapplied(),
 		Differences:    i.accessExchange.Differences(),
 		HiddenUsers:    i.clusterUsers.Hidden(),
+		RemovedUsers:   i.logins.Removed.Report(),
 		AccessDeadline: i.accessState().Deadline,
 	}
 	c.AddLifetimes(slices.Concat(i.listeners.Lifetimes(), i.sources.Lifetimes(), i.bridges.Lifetimes())...)

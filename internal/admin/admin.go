@@ -125,6 +125,8 @@ type Config struct {
 
 	// For /v1/may, which says whether a client may publish or subscribe.
 	May May
+	// For /v1/marks; see removed.Users.Drop.
+	DropMarks func(ctx context.Context, member int) error
 
 	// Reports whether a quota under the normal form of a user's name applies to logins with any
 	// spelling; must be set if Host is.

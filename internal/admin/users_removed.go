@@ -2,12 +2,14 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -44,6 +46,8 @@ func (s *Server) userRemovalRoutes() []route {
 			s.showRemovedUser),
 		operation("DELETE /v1/removed-users/{name...}", tokens.Administrator,
 			"Forget the rules of a removed user; logins under its name may gain rights", ordered(s.forgetUser)),
+		operation("DELETE /v1/marks/{node}", tokens.Administrator,
+			"Forget what a former member knew of the users of users.toml; logins may gain rights", ordered(s.dropMarks)),
 	)
 }
 
@@ -77,4 +81,16 @@ func (s *Server) listRemovedUsers(_ context.Context, q *usersQuery) (UserList, e
 
 func (s *Server) forgetUser(ctx context.Context, in *userPath) (none, error) {
 	return none{}, s.cfg.Users.Forget(ctx, in.Name)
+}
+
+type marksPath struct {
+	Node int `path:"node" to:"255" jsonschema:"the number of a member that has left, or that this node has replaced"`
+}
+
+func (s *Server) dropMarks(ctx context.Context, in *marksPath) (none, error) {
+	err := s.cfg.DropMarks(ctx, in.Node)
+	if errors.Is(err, removed.ErrNoDrop) {
+		return none{}, conflict("%v", err)
+	}
+	return none{}, err
 }

@@ -129,8 +129,8 @@ type Grant struct {
 	// Account replaces Rules for a client whose permissions may change while it is connected; nil
 	// for others.
 	Account Account
-	// Ceilings limit the permissions, wherever those come from.
-	Ceilings []users.Ceiling
+	// Ceilings returns the rules that limit the permissions now, wherever those come from. It may be nil.
+	Ceilings func() []*users.Rules
 	// Login makes a grant without an Account revocable. It may be nil.
 	Login Login
 	// Limits replace the user's limits from this login on. For a field that is zero, the limit in
@@ -271,10 +271,24 @@ func (c *client) standingOf(g *Grant) (s standing, err error) {
 		}
 	}
 
-	for _, ceiling := range g.Ceilings {
-		s.rights = ceiling.Cap(s.rights)
+	if own, ceilings := s.rights, g.Ceilings; ceilings != nil {
+		s.rights = &capped{own: own, Capped: func() (users.Rights, *users.Rules) { return users.Within(own, ceilings()) }}
 	}
 	return s, nil
+}
+
+// capped has the rights of a client with Grant.Ceilings.
+type capped struct {
+	users.Capped
+	own Authorizer
+}
+
+// ownRights returns the rights without their ceilings.
+func (s *standing) ownRights() Authorizer {
+	if c, ok := s.rights.(*capped); ok {
+		return c.own
+	}
+	return s.rights
 }
 
 // expireAt sets when the client's login expires; zero means never.

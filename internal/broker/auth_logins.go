@@ -46,6 +46,10 @@ type Logins interface {
 	// start, and then with each change. If it returns true, the broker calls Broker.UsersChanged
 	// after the current batch of applied commands.
 	EntryChanged(e *effect.KeyValue) (usersChanged bool)
+	// Marked is like EntryChanged for the marks on a user of users.toml.
+	Marked(e *effect.KeyValue) (usersChanged bool)
+	// NodesChanged is called on the apply goroutine when nodes have joined or left, or trust.toml has changed.
+	NodesChanged()
 }
 
 var (

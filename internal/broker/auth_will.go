@@ -35,7 +35,7 @@ func (c *client) followsCluster() bool {
 		return false
 	}
 
-	_, unchanged := c.first.rights.(certifiable) // a hook may replace the rules of a login by SCRAM
+	_, unchanged := c.first.ownRights().(certifiable) // a hook may replace the rules of a login by SCRAM
 	return unchanged || c.exchange == nil
 }
 

@@ -43,7 +43,7 @@ const reconnectTime = 10 * time.Second
 
 // followsFile reports whether the client's own rights are those of a file, and names its source.
 func (c *client) followsFile() (source string, follows bool) {
-	var login, rights any = c.first.login, c.first.rights
+	var login, rights any = c.first.login, c.first.ownRights()
 	if guest, ok := login.(*replicated.Guest); ok {
 		login, rights = guest.Own(), guest.Own()
 	}

@@ -13,7 +13,7 @@ const internalPath = "github.com/foxmq/foxmq/internal/"
 // clientCode has the packages whose functions change only what belongs to one client, apart from
 // sharedCode. All other packages in internal count as shared.
 var clientCode = []string{
-	"broker", "mqtt", "login.", "users.", "history.",
+	"broker", "mqtt", "login", "users.", "history.",
 	"listener/websocket.", "listener/quic.(*Conn)", "listener/inproc.",
 	"cluster/level.", "cluster/trust.", "replica/command.", "replica/effect.", "replica/leaf.",
 	"util/codec.", "util/container.", "util/pace.",
@@ -31,7 +31,7 @@ var sharedCode = []string{
 	"broker.(*Broker).deliverBatch", "broker.(*matching)", "broker.(*unorderedIndex)", "broker.(*bypassRules)",
 	"broker.(*unorderedClient).setFull",
 	"users.(*failures)", "users.(*processors)", "users.(*loginQueue)", "users.(*Recent",
-	"users.(*Store).use", "users.(*Store).saveRoster", "users.(*Store).noteMissed", "users.(*Store).adopt",
+	"login/removed.(*Users).Follow", "login/removed.(*Users).amend",
 	"history.(*Store)", "history.(*catalog)", "history.NewFiller",
 	"history.(*Reader).Near", "history.(*Reader).ShouldYield",
 

@@ -39,7 +39,7 @@ type dispatcher struct {
 	reviews  willReviews
 	machine  *replica.Machine // during Applied, it has already applied the whole batch
 
-	trustIndex uint64 // of the rules that followTrust has applied
+	trust *replica.Trust // the rules and nodes that followTrust has last seen
 
 	movedHere map[string]bool // the client ids in awaitLateMessages, and whether a message has come
 
@@ -266,6 +266,9 @@ func (d *dispatcher) effect(r *effect.Result, e *effect.Effect) {
 		if r.Own {
 			d.requestWillReview(e.KeyValue)
 		}
+	case effect.Marked:
+		usersChanged := d.broker.config.Logins.Marked(e.KeyValue)
+		d.newUsers = d.newUsers || usersChanged
 	}
 }
 
@@ -441,11 +444,12 @@ func (d *dispatcher) wakeAll() {
 	d.detailed = detailedProperties{}
 }
 
-// Restored loads the bans and key-value entries of the restored state. The node calls it
+// Restored loads the bans, key-value entries and marks of the restored state. The node calls it
 // before Applied.
 func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Bans(d.broker.bans.Put)
 	m.Entries(func(e *effect.KeyValue) { d.entryChanged(e) })
+	m.Marks(func(e *effect.KeyValue) { d.broker.config.Logins.Marked(e) })
 	m.Observe(d.broker.config.Hooks.Observer)
 	if d.broker.config.BackupIndex > 0 {
 		d.broker.losses.Rewind(m.Index())

@@ -66,6 +66,9 @@ func (f *fakeLogins) Authenticate(ctx context.Context, a *broker.Attempt) (*brok
 	return &broker.Grant{Login: login}, err
 }
 
+func (*fakeLogins) Marked(*effect.KeyValue) bool { return false }
+func (*fakeLogins) NodesChanged()                {}
+
 func (f *fakeLogins) SCRAM(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
 	if f.scram == nil {
 		return nil, users.ErrWrong

@@ -25,11 +25,15 @@ func (c *client) hasOutdatedRole() bool { return c.program != nil && c.user != c
 // followTrust applies new rules, if there are any. The state machine takes away what they forbid, so
 // only what they give is left to do.
 func (d *dispatcher) followTrust() {
-	index := d.broker.config.Trust().Index()
-	if index == d.trustIndex {
+	last, trust := d.trust, d.broker.config.Trust()
+	if trust == last {
 		return
 	}
-	d.trustIndex = index
+	d.trust = trust
+	d.broker.config.Logins.NodesChanged()
+	if trust.Index() == last.Index() {
+		return
+	}
 
 	for _, c := range d.byID {
 		if c.hasOutdatedRole() {

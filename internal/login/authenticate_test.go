@@ -1,6 +1,7 @@
 package login_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/login"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
@@ -49,13 +51,20 @@ func write(t *testing.T, dir, name, text string) string {
 // open opens logins without a node. It completes the config.
 func open(t *testing.T, c login.Config) *login.Logins {
 	t.Helper()
-	c.Log = zap.NewNop()
+	write(t, c.Dir, removed.File, "{}")
+	return reopen(t, c)
+}
+
+// reopen is open for a directory that may have the data of an earlier run.
+func reopen(t *testing.T, c login.Config) *login.Logins {
+	t.Helper()
+	c.Log = cmp.Or(c.Log, zap.NewNop())
 	c.SourcesTimeout = time.Minute
-	if c.AwaitRemovedUsers == nil {
-		c.AwaitRemovedUsers = func(context.Context) bool { return true }
-	}
 
 	logins, err := login.Open(c)
+	if err == nil {
+		err = logins.OpenRemoved(removed.Config{DataDir: c.Dir, Log: c.Log})
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,12 +227,22 @@ func TestEachStoreLetsItsUsersInWithItsRules(t *testing.T) {
 	}
 }
 
+// loseMarks makes logins wait for members that never answer.
+func loseMarks(t *testing.T, logins *login.Logins) {
+	if err := logins.OpenRemoved(removed.Config{DataDir: t.TempDir(), Log: zap.NewNop()}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestOnlyLoginsByNameWaitForRemovedUsers(t *testing.T) {
-	tooLate := func(context.Context) bool { return false }
-	logins := openAll(t, login.Config{AllowAnonymous: true, AwaitRemovedUsers: tooLate})
+	logins := openAll(t, login.Config{AllowAnonymous: true})
+	loseMarks(t, logins)
 
 	for _, a := range []broker.Attempt{certified("eve"), certified("cleo"), fromInside(as("fay", "")), as("nina", "")} {
-		if got := logIn(t, logins, a); got != "unavailable" {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		g, err := logins.Authenticate(ctx, &a)
+		cancel()
+		if got := describe(logins, &a, g, err); got != "unavailable" {
 			t.Errorf("%s shows only a name, and gets %q", a.User, got)
 		}
 	}
@@ -288,19 +307,11 @@ func TestSCRAMServesUsersOfTheFileAndOfTheCluster(t *testing.T) {
 }
 
 func TestAUserOfTheClusterMayWaitLongerThanTheSources(t *testing.T) {
-	var left time.Duration
-	noteDeadline := func(ctx context.Context) bool {
-		deadline, _ := ctx.Deadline()
-		left = time.Until(deadline)
-		return true
-	}
-	logins := openAll(t, login.Config{AwaitRemovedUsers: noteDeadline})
-
+	logins := openAll(t, login.Config{})
 	for user, want := range map[string]time.Duration{"cleo": time.Hour, "eve": time.Minute} {
 		a := certified(user)
 		a.Patience = time.Hour
-		logIn(t, logins, a)
-		if left <= want/2 || left > want {
+		if left := logins.TimeForSources(&a); left <= want/2 || left > want {
 			t.Errorf("%s may wait for %v, want %v", user, left, want)
 		}
 	}

@@ -4,14 +4,15 @@
 //
 // Start with Logins.Authenticate, which has the order of the decision.
 //
-//	login.go         opening the stores, and the settings that depend on them
-//	authenticate.go  the decision about a login
-//	name_only.go     logins that show only a name, and the ceilings on their rights
-//	sources.go       asking the cluster's users and the sources, and translating their answers
-//	scram.go         logins by SCRAM-SHA-256
-//	rules.go         access rules, permissions and limits
-//	wills.go         the files by which the broker judges stored wills
-//	presence.go      which nodes run, and so judge their wills themselves
+//	login.go            opening the stores, and the settings that depend on them
+//	authenticate.go     the decision about a login
+//	name_only.go        logins that show only a name, and the ceilings on their rights
+//	deleted_entries.go  warnings of deletions in permissions.toml
+//	sources.go          asking the cluster's users and the sources, and translating their answers
+//	scram.go            logins by SCRAM-SHA-256
+//	rules.go            access rules, permissions and limits
+//	wills.go            the files by which the broker judges stored wills
+//	presence.go         which nodes run, and so judge their wills themselves
 //
 // # Concurrency
 //
@@ -32,6 +33,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
@@ -55,9 +57,6 @@ type Config struct {
 	Sources            *sources.Sources // nil if there are none; the caller closes them
 	Log                *zap.Logger      // the node's logger, without a name
 
-	// AwaitRemovedUsers waits until this node knows the rules of the users that were removed from
-	// users.toml. It reports whether they came in time for a login.
-	AwaitRemovedUsers func(ctx context.Context) bool
 	// Revoked reports whether a revocation list has the certificate of a connection.
 	Revoked func(conn net.Conn) bool
 
@@ -74,7 +73,11 @@ type Logins struct {
 	Cluster *replicated.Store // the users in the replicated state
 	Sources *sources.Sources  // external systems and Mosquitto's files
 
+	Removed    *removed.Users // the users that users.toml had; nil until OpenRemoved
+	AskRemoved removed.Ask    // nil until Connect
+
 	config    Config
+	node      Node
 	ruleFiles broker.RuleFiles // nil until Connect
 
 	// All anonymous clients share these grants, so that their logins allocate none.
@@ -115,7 +118,14 @@ func Open(c Config) (*Logins, error) {
 	return l, nil
 }
 
-// Node has the parts of a running node that the review of stored wills needs.
+// OpenRemoved reads what the node remembers of the users of users.toml. Call it before the first login.
+func (l *Logins) OpenRemoved(c removed.Config) (err error) {
+	l.Removed, err = removed.Open(c, l.Local.Listing())
+	l.Local.Follow(l.Removed.Follow)
+	return err
+}
+
+// Node has the parts of a running node that the logins need.
 type Node struct {
 	Follower bool
 	DataDir  string
@@ -125,9 +135,13 @@ type Node struct {
 	Linked   func() map[int]bool // returns a new set of the nodes that are connected to this member
 }
 
-// Connect attaches the logins to their node, and defines the question "links" for its members.
+// Connect attaches the logins to their node, and defines the questions that other nodes may ask. Call
+// OpenRemoved first.
 func (l *Logins) Connect(n Node) {
+	l.node = n
+	l.AskRemoved = rpc.Define(n.Members, "removed-users", l.Removed.Page).ForFollowers().One
 	l.ruleFiles = &ruleFiles{logins: l, node: n, askLinks: defineLinksQuestion(n)}
+	l.compareEntries()
 }
 
 // EntryChanged passes a changed entry of the replicated state to the store of the cluster's users.
@@ -137,6 +151,12 @@ func (l *Logins) EntryChanged(e *effect.KeyValue) (usersChanged bool) {
 	changed := l.Cluster.Changed(e)
 	return changed || l.IgnoresNames() != ignoredNames
 }
+
+// Marked passes the marks on a user on to the removed users.
+func (l *Logins) Marked(e *effect.KeyValue) (usersChanged bool) { return l.Removed.Marked(e) }
+
+// NodesChanged has the marks reviewed, since a member may have left or become an administrator.
+func (l *Logins) NodesChanged() { l.Removed.Wake() }
 
 // AllowsAnonymous reports whether clients without a user name may connect.
 func (l *Logins) AllowsAnonymous() bool {

@@ -24,22 +24,6 @@ func (n *Node) member() bool { return n.cfg.Self >= 0 }
 // any, and has never been a member.
 func (n *Node) learner() bool { return n.number() < 0 && !n.left }
 
-// Joining reports whether this node is a newcomer that has the cluster's state. A wiped member also
-// begins outside the founders' list, but without a state.
-func (n *Node) Joining() bool { return n.learner() && !n.lacksState() }
-
-// AdmittedBy returns the last list before this node became a member. For a founder it is empty.
-func (n *Node) AdmittedBy() *membership.List {
-	admitting := &membership.List{}
-	for _, list := range n.lists {
-		if list.Find(&n.cfg.Key.PublicKey) >= 0 {
-			break
-		}
-		admitting = list
-	}
-	return admitting
-}
-
 // number returns the number under which the state knows this node, or -1 if it is neither a member
 // nor a follower. Only a member also has a slot, Config.Self.
 func (n *Node) number() int {

@@ -76,3 +76,14 @@ func (c Capped) MayAskReceipt(user, client, request string, qos byte) bool {
 	return rights.MayAskReceipt(user, client, request, qos) &&
 		(ceiling == nil || ceiling.MayAskReceipt(user, client, request, qos))
 }
+
+// Within returns rights that also each of the ceilings limits, in the form of a Capped's result.
+func Within(rights Rights, ceilings []*Rules) (Rights, *Rules) {
+	if len(ceilings) == 0 {
+		return rights, nil
+	}
+	if others := ceilings[1:]; len(others) > 0 {
+		return Capped(func() (Rights, *Rules) { return Within(rights, others) }), ceilings[0]
+	}
+	return rights, ceilings[0]
+}

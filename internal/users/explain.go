@@ -121,3 +121,8 @@ func (s *Store) CanExplain(q *Question) bool {
 	}
 	return !r.subscribe[at].allow || !slices.ContainsFunc(r.subscribe[:at], denies)
 }
+
+// Within reports whether each of the ceilings allows the action.
+func (q *Question) Within(ceilings []*Rules) bool {
+	return !slices.ContainsFunc(ceilings, func(ceiling *Rules) bool { return !q.predict(ceiling).May })
+}

@@ -1,6 +1,9 @@
 package users
 
-import "encoding/json"
+import (
+	"bytes"
+	"encoding/json"
+)
 
 // storedRules has the arguments of NewRules.
 type storedRules struct {
@@ -12,6 +15,17 @@ type storedRules struct {
 func (r *Rules) MarshalJSON() ([]byte, error) {
 	list, open := r.List()
 	return json.Marshal(storedRules{Rules: list, Open: open})
+}
+
+// Equal reports whether two lists of rules are written alike. Each may be nil.
+func (r *Rules) Equal(other *Rules) bool {
+	if r == other || r == nil || other == nil {
+		return r == other
+	}
+
+	first, _ := r.MarshalJSON() // texts and booleans cannot fail
+	second, _ := other.MarshalJSON()
+	return bytes.Equal(first, second)
 }
 
 // List returns arguments for NewRules that decide the same. Each rule has one action.

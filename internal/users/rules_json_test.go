@@ -40,3 +40,32 @@ func FuzzSavedRules(f *testing.F) {
 		}
 	})
 }
+
+const doorEntry = `[permissions.door]
+topic = [
+  {filter = "a", denied = ["publish"], retain = true},
+  {filter = "b/%u", denied = ["publish", "subscribe"], qos = [1]},
+  {filter = "c/#", denied = ["subscribe"], exact = true},
+  {filter = "vault"},
+]`
+
+func TestSavedRulesDecideAlike(t *testing.T) {
+	p, err := parsePermissions("permissions", []byte(doorEntry))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var saved Rules
+	data, _ := json.Marshal(p.of("door"))
+	if err := json.Unmarshal(data, &saved); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, name := range []string{"a", "b/door", "c/#", "c/d", "vault"} {
+		for i := range byte(9) {
+			q := Question{User: "door", Topic: name, QoS: i % 3, Retain: i/3 == 1, Subscribe: i/3 == 2}
+			if q.Decide(&saved) != q.Decide(p.of("door")) {
+				t.Errorf("%s decides otherwise on %+v", data, q)
+			}
+		}
+	}
+}

@@ -4,9 +4,6 @@
 // last content stays in force. Treating it as absent would be unsafe, since without
 // permissions.toml everything is allowed.
 //
-// A Roster keeps the rules of users that were removed from users.toml. A node that lacks it fetches
-// it from the members.
-//
 // # Concurrency
 //
 // A Store's methods may be called from any goroutine. The content of a file is immutable and
@@ -20,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 
 	"go.uber.org/zap"
@@ -54,18 +50,13 @@ type Store struct {
 	permissions atomic.Pointer[permissions]
 	watcher     *files.Watcher
 	files       []*files.ConfigFile // used by Run after Open
-	roster      *Roster
-	rosterFile  string      // "": the roster is not saved
-	changing    sync.Mutex  // held to replace or save the roster
-	unsaved     atomic.Bool // the last save of the roster failed
+	follow      func(Listing) error // see Follow; may be nil
 }
 
 // Open reads the files. Errors about their content name the file and the line.
 func Open(c Config) (*Store, error) {
 	s := &Store{log: cmp.Or(c.Log, zap.NewNop()), config: c, auth: newAuthenticator(), watcher: files.NewWatcher()}
 	s.Live = func(user string) *Rules { return s.permissions.Load().of(user) }
-	s.roster = &Roster{}
-	s.roster.set(nil)
 	s.accounts.Store(&accounts{})
 	s.permissions.Store(&permissions{
 		file:   c.PermissionsFile,
@@ -75,10 +66,7 @@ func Open(c Config) (*Store, error) {
 		files.NewUsersFile(c.UsersFile, s.log, func(data []byte) error {
 			a, err := parseAccounts(c.UsersFile, data)
 			if err == nil {
-				err = s.checkRoom(a)
-			}
-			if err == nil {
-				s.use(a, s.permissions.Load())
+				err = s.use(a, s.permissions.Load())
 			}
 			return err
 		}),
@@ -88,7 +76,7 @@ func Open(c Config) (*Store, error) {
 				err = s.checkRequired(p)
 			}
 			if err == nil {
-				s.use(s.accounts.Load(), p)
+				err = s.use(s.accounts.Load(), p)
 			}
 			return err
 		}),
@@ -128,14 +116,9 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 		}
 		if reloaded {
 			changed()
-			s.saveRoster()
-			s.logRemoved()
 			s.warn()
-		} else {
-			s.saveRosterAgain()
 		}
 	})
-	s.saveRosterAgain()
 	return nil
 }
 

@@ -94,7 +94,6 @@ func TestChangesComeIntoForce(t *testing.T) {
 		f.write("users.toml", auth+Record("bob", cheap("b")))
 		f.write("permissions.toml", "[[permissions.alice.topic]]\nfilter = 'new'\n")
 		if got := f.look(1); got != "INFO configuration file reloaded\nINFO configuration file reloaded\n"+
-			"INFO rules of removed users still limit logins under their names\n"+
 			"WARN permissions of unknown users have no effect" {
 			t.Errorf("the log says %q", got)
 		}

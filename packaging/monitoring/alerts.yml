@@ -166,6 +166,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs with other settings than its file has"
           description: foxmq status names them. Test them with foxmq check, and restart the node.
+      - alert: FoxMQRemovedUserDiffers
+        expr: foxmq_problems{kind="removed_user_differs"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows different last entries of a removed user"
+          description: Its devices may do only what all entries allow. foxmq status names the user.
+      - alert: FoxMQRemovedUsersUnsaved
+        expr: foxmq_problems{kind="removed_users_unsaved"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the cluster has no room for the removed users of {{ $labels.instance }}"
+          description: They may gain rights on a new or wiped node. Forget some, or add memory.
       - alert: FoxMQCertificateExpires
         expr: foxmq_problems{kind="certificate_expires"} > 0
         for: 1m

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/test/kit"
@@ -15,7 +16,7 @@ import (
 func TestABackupHasTheRulesOfRemovedUsers(t *testing.T) {
 	t.Parallel()
 	c, _ := startWithDoor(t, 1, "--keep-stream", "1h")
-	awaitFeature(t, c, level.SavedRosters)
+	awaitFeature(t, c, level.SavedMarks)
 
 	before, after := filepath.Join(t.TempDir(), "before"), filepath.Join(t.TempDir(), "after")
 	expectSaid(t, c, 0, "", "backup", before)
@@ -27,7 +28,7 @@ func TestABackupHasTheRulesOfRemovedUsers(t *testing.T) {
 	for _, saved := range []string{before, after} {
 		c.Stop(0)
 		c.Wipe(0)
-		if out := expectSaid(t, c, 0, "restored in", "restore", saved); strings.Contains(out, users.RosterFile) {
+		if out := expectSaid(t, c, 0, "restored in", "restore", saved); strings.Contains(out, removed.File) {
 			t.Errorf("a needless warning:\n%s", out)
 		}
 		c.Restart(0)
@@ -47,7 +48,7 @@ func TestARestoreKeepsTheRulesOfRemovedUsersOrWarns(t *testing.T) {
 	c.Stop(0)
 
 	// A copy from before the removal is enough, since it has the present users too.
-	kit.Must(t, users.CopyRoster(c.DataDir(0), kept))
+	kit.Must(t, removed.Copy(c.DataDir(0), kept))
 	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
 	kit.Must(t, os.Remove(filepath.Join(c.Dir(), "permissions.toml")))
 
@@ -64,12 +65,12 @@ func TestARestoreKeepsTheRulesOfRemovedUsersOrWarns(t *testing.T) {
 	c.Wipe(0)
 	const warning = "knows of no user that was removed"
 	kit.Must(t, os.MkdirAll(c.DataDir(0), 0o700))
-	kit.Must(t, os.WriteFile(filepath.Join(c.DataDir(0), users.RosterFile), []byte("{"), 0o600))
+	kit.Must(t, os.WriteFile(filepath.Join(c.DataDir(0), removed.File), []byte("{"), 0o600))
 	expectSaid(t, c, 0, "put back an intact, readable copy", "restore", saved)
 
 	c.Wipe(0)
 	kit.Must(t, os.MkdirAll(c.DataDir(0), 0o700))
-	kit.Must(t, users.CopyRoster(kept, c.DataDir(0)))
+	kit.Must(t, removed.Copy(kept, c.DataDir(0)))
 	expectSaid(t, c, 0, "restored in", "restore", saved)
 	expectVault(mqtt.NotAuthorized)
 

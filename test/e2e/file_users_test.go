@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/test/kit"
@@ -124,10 +125,10 @@ func TestAWipedNodeTakesACopyOfTheRulesOfRemovedUsers(t *testing.T) {
 	kit.Must(t, os.Remove(filepath.Join(c.Dir(), "permissions.toml")))
 
 	kept := t.TempDir()
-	kit.Must(t, users.CopyRoster(c.DataDir(0), kept))
+	kit.Must(t, removed.Copy(c.DataDir(0), kept))
 	c.Wipe(0)
 	kit.Must(t, os.MkdirAll(c.DataDir(0), 0o700))
-	kit.Must(t, users.CopyRoster(kept, c.DataDir(0)))
+	kit.Must(t, removed.Copy(kept, c.DataDir(0)))
 	c.Restart(0)
 	c.WaitReady(0)
 
@@ -135,7 +136,7 @@ func TestAWipedNodeTakesACopyOfTheRulesOfRemovedUsers(t *testing.T) {
 	expectPuback(t, door, "vault/open", mqtt.NotAuthorized)
 }
 
-func TestWipedAndNewNodesFetchTheRulesOfRemovedUsers(t *testing.T) {
+func TestWipedAndNewNodesGetTheRulesOfRemovedUsers(t *testing.T) {
 	c, _ := startWithDoor(t, 4)
 	c.Stop(0)
 	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
@@ -179,17 +180,18 @@ func TestStatusShowsNoSecretOfADeniedTopic(t *testing.T) {
 	}
 }
 
-// A node without removed users asks the members at every start.
+// Without marks in the replicated state, a node asks the members at every start.
 func TestAMemberWithoutALinkToAnotherAdmitsTrustedClients(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Config{Nodes: 3, Behind: true, Files: trustDoor})
+	c := cluster.New(t, cluster.Config{Nodes: 3, Behind: true, Files: trustDoor, Flags: []string{
+		"--hold-level", "--connect-timeout", "1m",
+	}})
 	c.Stop(0)
 	c.Network.Set(0, 1, cluster.Link{Cut: true})
 	c.Network.Set(1, 0, cluster.Link{Cut: true})
 	c.Restart(0)
 	c.WaitReady(0)
 
-	awaitSaid(c.Nodes[0], "too few members confirm them")
 	door := kit.Connect(t, c.Nodes[0].MQTT, mqtt.Connect{CleanStart: true, Username: "door"})
 	expectPuback(t, door, "door/state", mqtt.Success)
 }

@@ -97,6 +97,11 @@ func (c *Client) ForgetUser(ctx context.Context, name string) error {
 	return c.change(ctx, http.MethodDelete, "/v1/removed-users/"+pathSegment(name), nil)
 }
 
+// DropMarks drops what a former member knew of the users of users.toml.
+func (c *Client) DropMarks(ctx context.Context, member string) error {
+	return c.change(ctx, http.MethodDelete, "/v1/marks/"+pathSegment(member), nil)
+}
+
 // May asks whether a user may publish or subscribe, and why.
 func (c *Client) May(ctx context.Context, q *users.Question) (admin.Answer, error) {
 	action := "publish"

@@ -36,6 +36,7 @@ func (p *Parts) Configure(cfg *admin.Config) {
 	rules := func() *trust.Rules { return p.Node.Trust().Rules() }
 	cfg.Users = clusterUsers{p.Logins.Cluster, p.Node, p.Logins.Sources, rules}
 	cfg.Files = p.Logins.Local.Files
+	cfg.DropMarks = p.Logins.Removed.Drop
 	cfg.May = p.may
 	cfg.CompleteTrustPlan = p.completeTrustPlan
 	cfg.Bans = bans{p}

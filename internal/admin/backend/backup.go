@@ -9,9 +9,9 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
@@ -29,7 +29,7 @@ func (p *Parts) Backup(ctx context.Context, with admin.BackupParts, to io.Writer
 		}
 	}
 
-	roster, err := os.ReadFile(filepath.Join(p.ID.DataDir, users.RosterFile))
+	marks, err := os.ReadFile(filepath.Join(p.ID.DataDir, removed.File))
 	if files.UnlessMissing(err) != nil {
 		return fmt.Errorf("read the rules of removed users: %w", err)
 	}
@@ -42,7 +42,7 @@ func (p *Parts) Backup(ctx context.Context, with admin.BackupParts, to io.Writer
 		defer export.Close()
 	}
 
-	source := backup.Source{Founding: p.ID.Founding, History: export, Roster: roster, WithoutQuorum: with.WithoutQuorum}
+	source := backup.Source{Founding: p.ID.Founding, History: export, Marks: marks, WithoutQuorum: with.WithoutQuorum}
 	return p.Node.Backup(ctx, source, to)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/trustplan"
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/login"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
@@ -52,6 +53,8 @@ func (p *Parts) permits(ctx context.Context, q *users.Question) (a admin.Answer,
 			return admin.Answer{Why: "anonymous clients cannot log in"}, nil
 		case q.User != "" && !p.Logins.CertifiesUsers() && !p.Logins.Local.Trusts():
 			return admin.Answer{Why: "there is no such user"}, nil
+		case q.User != "" && p.Logins.Refuses(q.User):
+			return admin.Answer{Why: login.Unlisted}, nil
 		}
 	}
 	a.May, a.Why = p.Logins.Local.Explain(q)
@@ -63,13 +66,15 @@ func (p *Parts) permits(ctx context.Context, q *users.Question) (a admin.Answer,
 
 // withinRemovedUser applies the rules of a user that was removed from users.toml to an answer.
 func (p *Parts) withinRemovedUser(q *users.Question, a admin.Answer, hasPassword bool) admin.Answer {
-	may, why := p.Logins.Local.ExplainCeiling(q, a.May, a.Why)
-	if may != a.May && hasPassword {
-		a.Why += "; but for a login without a password, " + why
-		return a
-	}
+	const why = "the rules of the user that was removed from users.toml do not allow it; see `foxmq user forget`"
 
-	a.May, a.Why = may, why
+	switch {
+	case !a.May || q.Within(p.Logins.Removed.Ceilings(q.User)):
+	case hasPassword:
+		a.Why += "; but for a login without a password, " + why
+	default:
+		a.May, a.Why = false, why
+	}
 	return a
 }
 

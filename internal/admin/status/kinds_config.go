@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/cluster/access"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
@@ -25,6 +26,7 @@ type Configuration struct {
 	Differences    []access.Difference // on a member
 	HiddenUsers    []string            // the users of the cluster whose names users.toml has too
 	AccessDeadline time.Time           // on a follower; see access.State
+	RemovedUsers   removed.Report      // of users.toml
 }
 
 // AddLifetimes adds certificates or revocation lists that the node depends on.
@@ -56,6 +58,21 @@ var configKinds = []kind{{
 		if names := l.Configuration.Unapplied; len(names) > 0 {
 			l.report(true, "", "changes in foxmq.toml take effect only at a restart: %s", strings.Join(names, ", "))
 		}
+	},
+}, {
+	name: "removed_user_differs", alert: "FoxMQRemovedUserDiffers", severity: inspect.Warning, cluster: true,
+	title:  "nodes last had different entries for a removed user",
+	remedy: "put the right entry into permissions.toml on all nodes",
+	find: func(l *check) {
+		names := l.Configuration.RemovedUsers.Differing
+		l.report(len(names) > 0, "", "all last entries limit these %d removed users: %q", len(names), names[:min(len(names), 5)])
+	},
+}, {
+	name: "removed_users_unsaved", alert: "FoxMQRemovedUsersUnsaved", severity: inspect.Warning,
+	title:  "the cluster has no room for the rules of removed users",
+	remedy: "run foxmq user forget for users that cannot log in any more, or give the members more memory",
+	find: func(l *check) {
+		l.report(l.Configuration.RemovedUsers.Full, "", "some removed users may gain rights on a new or wiped node")
 	},
 }, {
 	name: "certificate_expires", alert: "FoxMQCertificateExpires", severity: inspect.Warning,

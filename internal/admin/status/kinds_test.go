@@ -142,8 +142,10 @@ func faults() map[string]func(*scene) {
 		"follower_dead":           func(s *scene) { s.Followers[1].Since = s.now },
 		"batches_forged":          func(s *scene) { s.Node.Batches.Forged = s.count },
 
-		"restart_needed": func(s *scene) { s.Configuration.Unapplied = []string{"mqtts"} },
-		"user_hidden":    func(s *scene) { s.Configuration.HiddenUsers = []string{"ann"} },
+		"restart_needed":        func(s *scene) { s.Configuration.Unapplied = []string{"mqtts"} },
+		"user_hidden":           func(s *scene) { s.Configuration.HiddenUsers = []string{"ann"} },
+		"removed_user_differs":  func(s *scene) { s.Configuration.RemovedUsers.Differing = []string{"door"} },
+		"removed_users_unsaved": func(s *scene) { s.Configuration.RemovedUsers.Full = true },
 		"file_refused": func(s *scene) {
 			s.Configuration.Refusals = slices.Repeat([]files.Refusal{{File: "foxmq.toml", Cause: files.ErrGone}}, 2)
 		},

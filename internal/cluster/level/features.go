@@ -192,8 +192,8 @@ const (
 	StoppingWorkers  = Reloads // a worker can keep its jobs, and take no new ones
 )
 
-// SavedRosters is the level from which a backup has the rules of the users of users.toml.
-const SavedRosters = Reloads
+// SavedMarks is the level from which a backup has the rules of the users of users.toml.
+const SavedMarks = Reloads
 
 // CleanBridges is the level from which an MQTT bridge can pass on nothing from an outage.
 const CleanBridges = Reloads

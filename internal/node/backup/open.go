@@ -48,10 +48,10 @@ type File struct {
 	Rules *trust.Rules
 	// Bridges are those of the state. They are set together with History.
 	Bridges *bridges.View
-	// HasRoster reports whether the file has a Roster, which may be empty (see Source.Roster). Both
+	// HasMarks reports whether the file has Marks, which may be empty (see Source.Marks). Both
 	// are set together with History.
-	HasRoster bool
-	Roster    []byte
+	HasMarks bool
+	Marks    []byte
 	// HasInvitations reports whether the records that were read include an invitation.
 	HasInvitations bool
 	// OnRecord, if the caller sets it, is called with each record that is read.
@@ -82,9 +82,9 @@ type File struct {
 
 // Bounds on the parts of a backup, in bytes.
 const (
-	maxBook   = 1 << 20  // an encoded address book
-	maxNotes  = 64 << 20 // the notes about epochs
-	maxRoster = math.MaxInt32
+	maxBook  = 1 << 20  // an encoded address book
+	maxNotes = 64 << 20 // the notes about epochs
+	maxMarks = math.MaxInt32
 )
 
 // Open reads and verifies the beginning of a backup, and stops before the state's records.
@@ -257,12 +257,12 @@ func (f *File) InstallHistory(old, dir string) error {
 	return err
 }
 
-// readEnd reads the roster and the time if there are any, and checks that nothing else follows.
+// readEnd reads the marks and the time if there are any, and checks that nothing else follows.
 func (f *File) readEnd() error {
 	_, err := f.in.Peek(1)
-	f.HasRoster = err == nil && f.position.Level >= level.SavedRosters
-	if f.HasRoster {
-		f.Roster, err = codec.ReadBlock(f.in, maxRoster)
+	f.HasMarks = err == nil && f.position.Level >= level.SavedMarks
+	if f.HasMarks {
+		f.Marks, err = codec.ReadBlock(f.in, maxMarks)
 		if err != nil {
 			return err
 		}

@@ -34,9 +34,9 @@ type Source struct {
 	Founding *addressbook.Book // the address book that the cluster was founded with
 	History  *history.Export   // nil: the backup has no history
 
-	// Roster is the writing node's users.RosterFile. The members do not sign it. It can open no topic,
+	// Marks is the writing node's removed.File. The members do not sign it. It can open no topic,
 	// and raise no limit but the default for a user's connections.
-	Roster []byte
+	Marks []byte
 
 	// Wall is what the writing node's system clock shows, in ns since 1970. It is not signed either.
 	Wall int64
@@ -100,15 +100,15 @@ func (s Source) writeHistory(ctx context.Context, w *codec.BlockWriter, outline 
 	return s.History.Write(ctx, w, m)
 }
 
-// writeEnd writes the roster and the time. It leaves each out at a level that a release without it can
+// writeEnd writes the marks and the time. It leaves each out at a level that a release without it can
 // restore, since that would refuse the file.
 func (s Source) writeEnd(w *codec.BlockWriter, o *checkpoint.Offer) error {
 	meta, err := checkpoint.DecodeMeta(o.Meta)
-	if err != nil || meta.Level < level.SavedRosters {
+	if err != nil || meta.Level < level.SavedMarks {
 		return err
 	}
 
-	_ = w.Block(s.Roster) // Flush returns the error
+	_ = w.Block(s.Marks) // Flush returns the error
 	if meta.Level >= level.TimeSteps {
 		_ = w.Block(binary.BigEndian.AppendUint64(nil, uint64(s.Wall)))
 	}

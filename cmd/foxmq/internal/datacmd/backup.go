@@ -179,7 +179,7 @@ func describeSaved(w io.Writer, b *backup.File) {
 		fmt.Fprintln(w, "left out: the history, if the node keeps one; foxmq backup --history includes it")
 	}
 	fmt.Fprintln(w, "left out: keys, users.toml, secrets and settings; keep the configuration directories")
-	if !b.HasRoster {
+	if !b.HasMarks {
 		fmt.Fprintln(w, "left out: rules of users removed from users.toml; keep each node's user-rules.json")
 	}
 }

@@ -23,11 +23,11 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/panics"
 )
@@ -209,7 +209,7 @@ func writeRecovered(
 	if err := errors.Join(state.Install(disk), disk.Close()); err != nil {
 		return nil, err
 	}
-	if err := users.CopyRoster(survivor.DataDir, id.DataDir); err != nil {
+	if err := removed.Copy(survivor.DataDir, id.DataDir); err != nil {
 		return nil, fmt.Errorf("copy the rules of removed users: %w", err)
 	}
 	r := history.NewRestore(machine, old, filepath.Join(id.DataDir, store.HistoryDir))

@@ -18,10 +18,10 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/booklist"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/node/trustvote"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/clock"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -159,7 +159,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 		return err
 	}
 	advise()
-	restoreRoster(cmd.ErrOrStderr(), id.DataDir, b) // before the files get their owner
+	restoreMarks(cmd.ErrOrStderr(), id.DataDir, b) // before the files get their owner
 	if err := files.InheritOwners(id.DataDir); err != nil {
 		output.Warn(cmd.ErrOrStderr(), err.Error()+"; give "+id.DataDir+" and its contents to the node's user")
 	}
@@ -203,21 +203,21 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	return trustvote.MarkRestored(id.DataDir)
 }
 
-// restoreRoster gives the node the backup's rules of the users of users.toml, which limit them after
+// restoreMarks gives the node the backup's rules of the users of users.toml, which limit them after
 // their removal. It warns if the node may lack such rules.
-func restoreRoster(out io.Writer, dataDir string, b *backup.File) {
-	path := filepath.Join(dataDir, users.RosterFile)
-	var roster users.Roster
-	if err := roster.Read(path); err != nil {
+func restoreMarks(out io.Writer, dataDir string, b *backup.File) {
+	path := filepath.Join(dataDir, removed.File)
+	hasRemoved, err := removed.HasAny(dataDir)
+	if err != nil {
 		output.Warn(out, err.Error()+"; put back an intact, readable copy, or delete it and restore again")
 		return
 	}
 
-	if err := users.RestoreRoster(dataDir, b.Roster); err != nil {
+	if err := removed.Restore(dataDir, b.Marks); err != nil {
 		output.Warn(out, err.Error()+"; ban the users that were removed from users.toml before clients connect")
 		return
 	}
-	if b.HasRoster || roster.HasRemoved() {
+	if b.HasMarks || hasRemoved {
 		return
 	}
 

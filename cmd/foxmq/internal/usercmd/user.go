@@ -22,8 +22,8 @@ import (
 // NewUser returns the command foxmq user.
 func NewUser() *cobra.Command {
 	return cmdline.NewGroup("user", "Manage the users of the broker",
-		newUserAdd(), newUserForget(), newUserGenerate(), newUserImport(), newUserList(), newUserMay(),
-		newUserPasswd(), newUserPermit(), newUserRemove())
+		newUserAdd(), newUserForget(), newUserForgetMember(), newUserGenerate(), newUserImport(), newUserList(),
+		newUserMay(), newUserPasswd(), newUserPermit(), newUserRemove())
 }
 
 func newUserAdd() *cobra.Command {

@@ -1,0 +1,88 @@
+package removed
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
+)
+
+// File is the file in the data directory that has the node's own marks.
+const File = "user-rules.json"
+
+func path(dataDir string) string { return filepath.Join(dataDir, File) }
+
+// read returns the marks of a data directory, or nil if it has no File.
+func read(dataDir string) (map[string]*mark, error) {
+	data, err := os.ReadFile(path(dataDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+
+	var stored map[string]*mark
+	if err == nil {
+		stored, err = parse(data)
+	}
+	if err != nil {
+		return nil, hint.With(fmt.Errorf("read the rules of removed users in %s: %w", path(dataDir), err),
+			"delete the file; the node then has the rules that the cluster keeps")
+	}
+	return stored, nil
+}
+
+func parse(data []byte) (map[string]*mark, error) {
+	all := map[string]*mark{}
+	err := json.Unmarshal(data, &all)
+	maps.DeleteFunc(all, func(_ string, m *mark) bool { return m == nil })
+	return all, err
+}
+
+// write writes the File, if that differs.
+func write(dataDir string, all map[string]*mark) error {
+	old, _ := os.ReadFile(path(dataDir)) // a file that cannot be read is replaced
+	data, err := json.Marshal(all)
+	if err != nil || bytes.Equal(data, old) || len(all) == 0 && len(old) == 0 {
+		return err
+	}
+	return files.Write(files.File{Path: path(dataDir), Data: data, Mode: 0o600})
+}
+
+// HasAny reports whether the File of a data directory has a removed user.
+func HasAny(dataDir string) (bool, error) {
+	stored, err := read(dataDir)
+	return slices.ContainsFunc(slices.Collect(maps.Values(stored)), isRemoved), err
+}
+
+// Copy gives a new data directory the marks of an old one.
+func Copy(from, to string) error {
+	data, err := os.ReadFile(path(from))
+	return cmp.Or(files.UnlessMissing(err), Restore(to, data))
+}
+
+// Restore adds the marks of a saved File to those of a data directory. The directory's own come first,
+// since they are newer.
+func Restore(dataDir string, saved []byte) error {
+	if len(saved) == 0 {
+		return nil
+	}
+	merged, err := parse(saved)
+	if err != nil || merged == nil {
+		return errors.New("the saved rules of removed users are damaged")
+	}
+
+	stored, err := read(dataDir)
+	if err := cmp.Or(err, os.MkdirAll(dataDir, 0o700)); err != nil {
+		return err
+	}
+	maps.Copy(merged, stored)
+	return write(dataDir, merged)
+}

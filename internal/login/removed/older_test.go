@@ -1,0 +1,143 @@
+package removed
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func always() bool { return true }
+
+// ask is an Ask. Stopped members do not answer.
+func (s *site) ask(ctx context.Context, member int, r *Request) (Page, error) {
+	if s.nodes[member].Users == nil {
+		return Page{}, errors.New("no link")
+	}
+	return s.nodes[member].Page(ctx, r)
+}
+
+func (s *site) firstPage(n *node) Page {
+	page, err := n.Page(s.t.Context(), &Request{})
+	s.must(err)
+	return page
+}
+
+// newOldSite returns a site below level.Marks that has removed door. Node 0 has just started without data.
+func newOldSite(t *testing.T) *site {
+	s := newSite(t)
+	s.oldLevel = true
+	s.add("door", "ab")
+	s.retire("door")
+	s.wipe(s.nodes[0])
+	s.start(s.nodes[0])
+	return s
+}
+
+// Release 0.6.0 believes a mark only if enough members send the same bytes.
+func TestAPageHasTheBytesOfTheLastRelease(t *testing.T) {
+	s := newSite(t)
+	const entry = `{"rules":[{"publish":true,"filter":"a"}],"open":true}`
+	const mark = `{"publish-rate":7,"entry":` + entry + `,"removed":true,"forgets":1`
+	n := s.nodes[0]
+	s.must(os.WriteFile(path(n.dir), []byte(`{"door":`+mark+`,"missed":{"open":true}}}`), 0o600))
+	n.accounts.forgets = map[string]int{"door": 1}
+	s.start(n)
+
+	got, err := json.Marshal(s.firstPage(n))
+	s.must(err)
+	if want := `{"users":{"door":` + mark + `}},"missed":{"door":{"open":true}}}`; string(got) != want {
+		t.Errorf("the page is\n%s, want\n%s", got, want)
+	}
+}
+
+func TestANodeWithoutMarksAsksTheMembersForAllPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 1000
+		s := newSite(t)
+		s.oldLevel = true
+		for i := range count {
+			s.accounts.rates[fmt.Sprint("door", i)] = 5
+		}
+		s.deploy()
+		clear(s.accounts.rates)
+		s.deploy()
+
+		n := s.nodes[follower]
+		s.wipe(n)
+		s.start(n)
+		if !s.firstPage(n).Wiped {
+			t.Error("its empty page claims to be complete")
+		}
+
+		n.AskMembers(t.Context(), s.ask, always, func() {})
+		if got := len(n.own.Load().removed); got != count || s.firstPage(n).Wiped || !n.Await(t.Context()) {
+			t.Errorf("it knows %d users", got)
+		}
+	})
+}
+
+func TestALiarsAnswerOnlyNarrows(t *testing.T) {
+	const open = `{"publish-rate":-1,"entry":{"open":true},"forgets":9}`
+	for lie, want := range map[string]string{open: "ab", `{"entry":{}}`: "", `7`: ""} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newOldSite(t)
+			ask := func(ctx context.Context, member int, r *Request) (Page, error) {
+				if member == 3 {
+					return Page{Users: map[string]json.RawMessage{"door": []byte(lie)}, Last: r.After + "x"}, nil
+				}
+				return s.ask(ctx, member, r)
+			}
+
+			s.nodes[0].AskMembers(t.Context(), ask, always, func() {})
+			if got := s.nodes[0].answer("door"); got != want {
+				t.Errorf("after %s, door may use %q", lie, got)
+			}
+		})
+	}
+}
+
+func TestLoginsGoOnWithoutSilentMembersAndGetTheirAnswersLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOldSite(t)
+		n := s.nodes[0]
+		back := time.Now().Add(time.Hour)
+		ask := func(ctx context.Context, member int, r *Request) (Page, error) {
+			if time.Now().Before(back) {
+				return Page{}, errors.New("no link")
+			}
+			return s.ask(ctx, member, r)
+		}
+
+		changed := make(chan bool, members)
+		go n.AskMembers(t.Context(), ask, always, func() { changed <- true })
+		synctest.Wait()
+		if n.informed.Err() != nil {
+			t.Error("logins do not wait")
+		}
+
+		n.Await(t.Context())
+		ceilings := n.Live("door")
+		if got := allowed("door", ceilings()); got != halls {
+			t.Errorf("logins have waited for the answers, and may use %q", got)
+		}
+		<-changed
+		if got := allowed("door", ceilings()); got != "ab" {
+			t.Errorf("an open login may use %q", got)
+		}
+	})
+}
+
+func TestUsersThatWereRemovedAtAnOlderLevelGetTheirMarksAtTheRise(t *testing.T) {
+	s := newOldSite(t)
+	s.oldLevel = false
+	for _, n := range s.nodes {
+		n.Wake()
+	}
+	s.settle()
+	s.expect("door", "ab")
+}
