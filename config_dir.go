@@ -166,6 +166,9 @@ func (i *instance) checkDir(ctx context.Context) error {
 	}
 
 	usersErr := i.openLogins()
+	if err == nil && usersErr == nil {
+		i.logins.CheckPermissions(i.id.DataDir)
+	}
 	_, tokensErr := tokens.List(filepath.Join(i.options.Dir, config.TokensFile))
 	return errors.Join(err, usersErr, tokensErr, i.checkBridges(), i.checkTrustFile())
 }

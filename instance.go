@@ -329,7 +329,6 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { return i.gossip.Run(core) })
 	group.Go(func() error { return i.gossip.UpdateBook(core) })
 	group.Go(func() error { status.LogMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
-	group.Go(func() error { i.askForRemovedUsers(core); return nil })
 	group.Go(func() error { i.logins.Removed.Run(core, i.node.CaughtUp()); return nil })
 	group.Go(func() error { i.digestAccess(core); return nil })
 	if i.id.Follower {

@@ -4,14 +4,12 @@ import (
 	"context"
 	"net"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/login"
 	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/util/fair"
-	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // openLogins opens the stores of users. The node, the broker and the listeners need not exist yet.
@@ -31,7 +29,7 @@ func (i *instance) openLogins() error {
 
 		Revoked: func(conn net.Conn) bool { return i.listeners.Revoked(conn) },
 		Level:   func() uint64 { return i.node.Node().Level() },
-		MayPut:  i.administers,
+		MayPut:  func() bool { return !i.id.Follower && i.node.Trust().IsAdministrator(i.number()) },
 		Put: func(ctx context.Context, cmd *command.Put) (effect.Outcome, error) {
 			return i.broker.Put(ctx, cmd)
 		},
@@ -46,35 +44,21 @@ func (i *instance) openLogins() error {
 	return nil
 }
 
-// administers reports whether this node may change users.
-func (i *instance) administers() bool {
-	return !i.id.Follower && i.node.Trust().IsAdministrator(i.number())
-}
-
 // openRemovedUsers reads the marks of the users of users.toml. The node and the broker need not exist yet.
 func (i *instance) openRemovedUsers() error {
 	return i.logins.OpenRemoved(removed.Config{
 		DataDir: i.id.DataDir,
-		Saves:   i.saves,
 		Log:     i.log.Named("users"),
+		Changed: func() { i.broker.UsersChanged() },
 		Self:    i.number,
+		Level:   func() uint64 { return i.node.Node().Level() },
 		Members: func() *membership.List { return i.node.Node().List() },
-		MayMark: func() bool { return i.node.Node().Level() >= level.Marks && i.administers() },
+
+		IsAdministrator: func(member int) bool { return i.node.Trust().IsAdministrator(member) },
 		Order: func(ctx context.Context, cmd command.Command) ([]effect.Outcome, error) {
 			return i.broker.Order(ctx, fair.Key{}, cmd)
 		},
 	})
-}
-
-// askForRemovedUsers asks the members for their marks, unless the replicated state can have them.
-func (i *instance) askForRemovedUsers(ctx context.Context) {
-	needed := func() bool {
-		trust := i.node.Trust()
-		return i.node.Node().Level() < level.Marks || trust.Enforced() && len(trust.Administrators()) == 0
-	}
-	if pace.Await(ctx, i.node.CaughtUp()) {
-		i.logins.Removed.AskMembers(ctx, i.logins.AskRemoved, needed, i.broker.UsersChanged)
-	}
 }
 
 // connectLogins gives the logins what they need of the node. Call it before the broker is created.

@@ -41,7 +41,7 @@ var securedRows = []securedRow{
 	{line: "user may ann publish a"},
 	{line: "user list --cluster"},
 	{line: "user remove --cluster ann --cancel-timers"},
-	{line: "user forget-member 9"},
+	{line: "user forget-member 9", refusal: "no marks of that member"},
 	{line: "user forget --cluster nobody", refusal: "keeps no rules"},
 	{line: "user import --cluster passwords"},
 	{line: "quota set ben --retained 10"},

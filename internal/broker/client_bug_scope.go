@@ -31,7 +31,8 @@ var sharedCode = []string{
 	"broker.(*Broker).deliverBatch", "broker.(*matching)", "broker.(*unorderedIndex)", "broker.(*bypassRules)",
 	"broker.(*unorderedClient).setFull",
 	"users.(*failures)", "users.(*processors)", "users.(*loginQueue)", "users.(*Recent",
-	"login/removed.(*Users).Follow", "login/removed.(*Users).amend",
+	"login/removed.(*Users).Follow", "login/removed.(*Users).learn", "login/removed.(*Users).Save",
+	"login/removed.(*Users).askMembers",
 	"history.(*Store)", "history.(*catalog)", "history.NewFiller",
 	"history.(*Reader).Near", "history.(*Reader).ShouldYield",
 

@@ -24,29 +24,39 @@ const entriesFile = "permission-entries.json"
 func (l *Logins) RunFiles(ctx context.Context, changed func()) error {
 	return l.Local.Run(ctx, func() {
 		changed()
+		l.Removed.Save()
 		l.compareEntries()
 	})
 }
 
+// formerEntries returns the names in the last permissions.toml that had rules, if there was any. It
+// warns if the present one has none.
+func (l *Logins) formerEntries(dataDir string) (names []string, found bool) {
+	data, err := os.ReadFile(filepath.Join(dataDir, entriesFile))
+	found = err == nil && json.Unmarshal(data, &names) == nil
+
+	if found && !l.Local.Listing().HasPermissions() {
+		l.warnOfPermissions("this node had permissions, but now everything is allowed",
+			zap.String("hint", `put the file back, or write default = "allow" in it; `+
+				"require-permissions keeps a node from starting without it"))
+	}
+	return names, found
+}
+
+// CheckPermissions warns if the node with this data directory has lost its permissions. It writes nothing.
+func (l *Logins) CheckPermissions(dataDir string) { l.formerEntries(dataDir) }
+
+func (l *Logins) warnOfPermissions(message string, fields ...zap.Field) {
+	file := zap.String("file", filepath.Join(l.config.Dir, config.PermissionsFile))
+	l.config.Log.Named("users").With(file).Warn(message, fields...)
+}
+
 // compareEntries warns of what permissions.toml has lost since the last call, and stores what it has.
 func (l *Logins) compareEntries() {
-	log := l.config.Log.Named("users")
-	permissions := zap.String("file", filepath.Join(l.config.Dir, config.PermissionsFile))
-	path := filepath.Join(l.node.DataDir, entriesFile)
+	former, hadRules := l.formerEntries(l.node.DataDir)
 	listing := l.Local.Listing()
-
-	var former []string
-	data, err := os.ReadFile(path)
-	hadRules := err == nil && json.Unmarshal(data, &former) == nil
-
-	// The old list stays, so that each start warns again.
 	if !listing.HasPermissions() {
-		if hadRules {
-			log.Warn("this node had permissions, but now everything is allowed", permissions,
-				zap.String("hint", `put the file back, or write default = "allow" in it; `+
-					"require-permissions keeps a node from starting without it"))
-		}
-		return
+		return // the old list stays, so that each start warns again
 	}
 
 	names := slices.Sorted(listing.Entries())
@@ -57,14 +67,15 @@ func (l *Logins) compareEntries() {
 	const mostNamed = 100
 	freed := slices.DeleteFunc(former, func(name string) bool { return !l.isFreed(listing, name) })
 	if len(freed) > 0 {
-		log.Warn("names have lost their entries in the permissions, and now have the rights of all others",
-			permissions, zap.Int("count", len(freed)), zap.Strings("users", freed[:min(len(freed), mostNamed)]),
-			zap.String("hint", `to retire a device, revoke its certificate, ban it, or set unlisted-names = "refuse"`))
+		l.warnOfPermissions("names have lost their entries in the permissions, and now have the rights of all others",
+			zap.Int("count", len(freed)), zap.Strings("users", freed[:min(len(freed), mostNamed)]),
+			zap.String("hint", "if that was not meant, put the entries back; to retire a device, ban it"))
 	}
 
-	data, _ = json.Marshal(names) // texts cannot fail
-	if err := l.node.Saves.Write(files.File{Path: path, Data: data, Mode: 0o600}); err != nil {
-		log.Warn("names in the permissions cannot be saved; a deleted entry may go unnoticed", zap.Error(err))
+	data, _ := json.Marshal(names) // texts cannot fail
+	file := files.File{Path: filepath.Join(l.node.DataDir, entriesFile), Data: data, Mode: 0o600}
+	if err := l.node.Saves.Write(file); err != nil {
+		l.warnOfPermissions("names in the permissions cannot be saved; a deleted entry may go unnoticed", zap.Error(err))
 	}
 }
 

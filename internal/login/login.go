@@ -73,8 +73,7 @@ type Logins struct {
 	Cluster *replicated.Store // the users in the replicated state
 	Sources *sources.Sources  // external systems and Mosquitto's files
 
-	Removed    *removed.Users // the users that users.toml had; nil until OpenRemoved
-	AskRemoved removed.Ask    // nil until Connect
+	Removed *removed.Users // the users that users.toml had; nil until OpenRemoved
 
 	config    Config
 	node      Node
@@ -139,7 +138,7 @@ type Node struct {
 // OpenRemoved first.
 func (l *Logins) Connect(n Node) {
 	l.node = n
-	l.AskRemoved = rpc.Define(n.Members, "removed-users", l.Removed.Page).ForFollowers().One
+	l.Removed.Ask = rpc.Define(n.Members, "removed-users", l.Removed.Page).ForFollowers().One
 	l.ruleFiles = &ruleFiles{logins: l, node: n, askLinks: defineLinksQuestion(n)}
 	l.compareEntries()
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/login"
+	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -64,6 +65,7 @@ func TestANodeWarnsOfDeletionsThatGiveRights(t *testing.T) {
 	} {
 		c := test.config
 		c.Dir = t.TempDir()
+		write(t, c.Dir, removed.File, "{}")
 		start := func() (warned string) {
 			core, logs := observer.New(zap.WarnLevel)
 			c.Log = zap.New(core)

@@ -131,7 +131,7 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []command.Command{
 	&command.ReleaseClaim{Name: "x"},
 	&command.ReportClock{Time: 1e18, Answers: 9},
 	&command.SetTime{},
-	&command.SetMarks{Marks: []command.UserMark{{Name: "door", Member: 2, Value: "{}"}}, Spare: true},
+	&command.SetMarks{Marks: []command.UserMark{{Name: "door", Member: 2, Value: "{}"}}},
 	&command.Restored{Index: 7, Time: 1e18},
 	&command.Publish{Connection: 1, Message: command.Message{Topic: "t"}, Instructions: &command.Instructions{
 		Timer: &command.Timer{Delay: time.Second, At: 1e18, NormalUser: "u"},

@@ -54,7 +54,9 @@ func (h host) Members() event.Members { return h.m.members.list.Size() }
 
 // For marks.
 
-func (h host) IsMember(number int) bool { return h.m.members.list.Slot(number) >= 0 }
+func (h host) MayMark(number int) bool {
+	return h.m.members.list.Slot(number) >= 0 && h.m.Trust().IsAdministrator(number)
+}
 
 // For timers.
 

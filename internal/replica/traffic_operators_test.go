@@ -58,7 +58,7 @@ func (x *traffic) setMarks() {
 	if x.oneIn(5) {
 		mark.Member = x.IntN(8)
 	}
-	x.submit(member, &command.SetMarks{Marks: []command.UserMark{mark}, Spare: x.oneIn(2)})
+	x.submit(member, &command.SetMarks{Marks: []command.UserMark{mark}})
 }
 
 func (x *traffic) correctTime() {

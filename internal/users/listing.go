@@ -15,21 +15,17 @@ type Listing struct {
 // Listing returns the files that are in force.
 func (s *Store) Listing() Listing { return Listing{s.accounts.Load(), s.permissions.Load()} }
 
-// Follow makes the store pass each new version of the files to f, before it comes into force. If f
-// fails, the version is refused. Call Follow before Run.
-func (s *Store) Follow(f func(Listing) error) { s.follow = f }
+// Follow makes the store pass each new version of the files to f, before it comes into force. Call it
+// before Run.
+func (s *Store) Follow(f func(Listing)) { s.follow = f }
 
 // use puts a version of the files in force.
-func (s *Store) use(a *accounts, p *permissions) error {
+func (s *Store) use(a *accounts, p *permissions) {
 	if s.follow != nil {
-		if err := s.follow(Listing{a, p}); err != nil {
-			return err
-		}
+		s.follow(Listing{a, p})
 	}
-
 	s.accounts.Store(a)
 	s.permissions.Store(p)
-	return nil
 }
 
 // Users returns the names in users.toml, sorted. The caller must not change them.

@@ -50,7 +50,7 @@ type Store struct {
 	permissions atomic.Pointer[permissions]
 	watcher     *files.Watcher
 	files       []*files.ConfigFile // used by Run after Open
-	follow      func(Listing) error // see Follow; may be nil
+	follow      func(Listing)       // see Follow; may be nil
 }
 
 // Open reads the files. Errors about their content name the file and the line.
@@ -66,7 +66,7 @@ func Open(c Config) (*Store, error) {
 		files.NewUsersFile(c.UsersFile, s.log, func(data []byte) error {
 			a, err := parseAccounts(c.UsersFile, data)
 			if err == nil {
-				err = s.use(a, s.permissions.Load())
+				s.use(a, s.permissions.Load())
 			}
 			return err
 		}),
@@ -76,7 +76,7 @@ func Open(c Config) (*Store, error) {
 				err = s.checkRequired(p)
 			}
 			if err == nil {
-				err = s.use(s.accounts.Load(), p)
+				s.use(s.accounts.Load(), p)
 			}
 			return err
 		}),

@@ -2,10 +2,11 @@ package removed
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"sync/atomic"
 
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
@@ -33,7 +34,7 @@ func (u *Users) lookUp(own *ownMarks, name string) knowledge {
 	if own.files.Has(name) {
 		return k
 	}
-	k.confirmed = u.hasCorrect(k.members, isRemoved)
+	k.confirmed = len(k.members) > 0 && u.hasCorrect(k.members, isRemoved)
 
 	// A follower cannot pass on an entry that it kept too long, so it would differ from the members for ever.
 	if k.own != nil && (!k.own.Shared || !k.confirmed) {
@@ -41,9 +42,9 @@ func (u *Users) lookUp(own *ownMarks, name string) knowledge {
 	}
 
 	// Another member's mark of a present user says nothing, since nodes may have different files on
-	// purpose. But a member that has left, or has lost its disk, could not mark the removal.
+	// purpose. But a member that no longer speaks, or has lost its disk, could not mark the removal.
 	for member, m := range k.members {
-		orphaned := u.hasLeft(member) || member == u.config.Self() && k.lacks(m)
+		orphaned := !u.speaks(member) || member == u.config.Self() && k.own == nil
 		if m.Removed || orphaned && !k.confirmed {
 			k.applying = append(k.applying, m)
 		}
@@ -51,17 +52,21 @@ func (u *Users) lookUp(own *ownMarks, name string) knowledge {
 	return k
 }
 
-// lacks reports whether a mark that this node has submitted says more than the one in its file.
-func (k knowledge) lacks(m *mark) bool {
-	return k.own == nil || k.own.Entry == nil && len(lastEntries(m)) > 0
+// speaks reports whether a node is a present member whose marks trust.toml accepts.
+func (u *Users) speaks(node int) bool {
+	return u.config.Members().Slot(node) >= 0 && u.config.IsAdministrator(node)
 }
 
-func (u *Users) hasLeft(member int) bool { return u.config.Members().Slot(member) < 0 }
+// speakers returns the members that speak.
+func (u *Users) speakers() []int {
+	return slices.DeleteFunc(membership.Numbers(u.config.Members().Members), func(n int) bool { return !u.speaks(n) })
+}
 
-// hasCorrect reports whether so many marks match that one is from a correct member.
-func (u *Users) hasCorrect(members map[int]*mark, matches func(*mark) bool) bool {
-	count := container.Count(slices.Collect(maps.Values(members)), matches)
-	return count > 0 && count > u.config.Members().Size().Faulty()
+// hasCorrect reports whether so many marks match that one is from a correct member that speaks.
+func (u *Users) hasCorrect(marks map[int]*mark, matches func(*mark) bool) bool {
+	speakers := u.speakers()
+	count := container.Count(speakers, func(n int) bool { return marks[n] != nil && matches(marks[n]) })
+	return count > 0 && count > event.Members(len(speakers)).Faulty()
 }
 
 // Limits returns the limits of a removed user, or zero.

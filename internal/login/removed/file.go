@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -44,6 +46,23 @@ func parse(data []byte) (map[string]*mark, error) {
 	err := json.Unmarshal(data, &all)
 	maps.DeleteFunc(all, func(_ string, m *mark) bool { return m == nil })
 	return all, err
+}
+
+// Save writes the own marks to the File, and reports whether that has them. A node that has started
+// without one writes none before it has heard from the members, so that it also waits after a restart.
+func (u *Users) Save() bool {
+	u.changing.Lock()
+	defer u.changing.Unlock()
+
+	if own := u.own.Load(); own != u.saved && u.informed.Err() != nil {
+		if err := write(u.config.DataDir, own.byName); err != nil {
+			u.config.Log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
+				zap.Error(err), zap.String("hint", "free some disk space before you stop the node; it keeps trying"))
+			return false
+		}
+		u.saved = own
+	}
+	return true
 }
 
 // write writes the File, if that differs.

@@ -12,8 +12,8 @@ import (
 // older nodes compare byte by byte. A mark is immutable once it is in a map.
 type mark struct {
 	users.Limits
-	Entry   *users.Rules `json:"entry,omitzero"` // the last entry in permissions.toml; nil: there was none
-	Removed bool         `json:"removed,omitzero"`
+	Entry   *users.Rules `json:"entry,omitzero"`   // the last entry in permissions.toml; nil: there was none
+	Removed bool         `json:"removed"`          // never left out, so that a removal fits into the member's room
 	Forgets int          `json:"forgets,omitzero"` // how many [[forget]] tables name the user; one more cancels the mark
 
 	// Second is another last entry, from the answers of members below level.Marks.
@@ -63,10 +63,7 @@ func (m *mark) encode() string {
 	if m == nil {
 		return ""
 	}
-
-	public := *m
-	public.Shared = false
-	encoded, _ := json.Marshal(public) // texts, numbers and booleans cannot fail
+	encoded, _ := json.Marshal(m) // texts, numbers and booleans cannot fail
 	return string(encoded)
 }
 
@@ -76,6 +73,7 @@ func decode(encoded string) *mark {
 	if json.Unmarshal([]byte(encoded), m) != nil {
 		return &mark{Entry: &users.Rules{}, Removed: true}
 	}
+	m.Shared = false
 	return m
 }
 

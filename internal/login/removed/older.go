@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -59,50 +61,61 @@ func (u *Users) Page(_ context.Context, r *Request) (Page, error) {
 	return page, nil
 }
 
-// Ask asks one member for a page.
-type Ask func(ctx context.Context, member int, r *Request) (Page, error)
-
 // patience is how long logins wait for the members' answers. After a start, links return one by one.
 const patience = 10 * time.Second
 
-// AskMembers adds the other members' removed users to the own ones, and calls changed after each answer.
-// All answers apply, which can only narrow rights. It returns when all members have answered, or once
-// needed returns false.
-func (u *Users) AskMembers(ctx context.Context, ask Ask, needed func() bool, changed func()) {
-	members := u.config.Members()
-	silent := slices.DeleteFunc(membership.Numbers(members.Members), func(n int) bool { return n == u.config.Self() })
-	retries := pace.Backoff{Min: time.Second, Max: patience}
+// askMembers adds the other members' removed users to the own ones, which can only narrow rights. It
+// returns when all members have answered, or when they can submit marks.
+func (u *Users) askMembers(ctx context.Context) {
+	list := u.config.Members()
+	others := slices.DeleteFunc(membership.Numbers(list.Members), func(n int) bool { return n == u.config.Self() })
 
 	defer u.inform()
 	defer time.AfterFunc(patience, u.inform).Stop()
 
-	for len(silent) > 0 && needed() {
-		pace.Parallel(silent, func(i, member int) {
-			if theirs, err := fetch(ctx, member, ask); err == nil {
-				u.adopt(theirs)
-				changed()
-				silent[i] = -1
-			}
-		})
+	var mu sync.Mutex
+	senders := map[string]int{}
+	tried := map[int]bool{}
+	silent := len(others)
 
-		silent = slices.DeleteFunc(silent, func(member int) bool { return member < 0 })
-		if len(silent) <= members.Size().Faulty() {
-			u.inform()
+	pace.Parallel(others, func(_, member int) {
+		retries := pace.Backoff{Min: time.Second, Max: patience}
+		for u.config.Level() < level.Marks || len(u.speakers()) == 0 {
+			theirs, err := u.fetch(ctx, member)
+
+			// Unless an administrator names a user, more members must do so than may lie.
+			mu.Lock()
+			for name := range theirs {
+				senders[name]++
+				if senders[name] <= list.Size().Faulty() && !u.speaks(member) {
+					delete(theirs, name)
+				}
+			}
+			tried[member] = true
+			if err == nil {
+				u.learn(theirs)
+				silent--
+			}
+			if len(tried) == len(others) && silent <= list.Size().Faulty() {
+				u.inform()
+			}
+			mu.Unlock()
+
+			if err == nil || !pace.Sleep(ctx, retries.Next()) {
+				return
+			}
 		}
-		if !pace.Sleep(ctx, retries.Next()) {
-			return
-		}
-	}
+	})
 }
 
 // fetch returns a member's removed users. A liar cannot make it endless, nor fill the memory.
-func fetch(ctx context.Context, member int, ask Ask) (map[string]*mark, error) {
-	const mostBytes = 256 << 20
+func (u *Users) fetch(ctx context.Context, member int) (map[string]*mark, error) {
+	const mostUsers, mostBytes = 1 << 20, 256 << 20
 
 	theirs := map[string]*mark{}
 	r := &Request{}
-	for size := 0; size < mostBytes && len(theirs) < maxRemoved; {
-		page, err := ask(ctx, member, r)
+	for size := 0; size < mostBytes && len(theirs) < mostUsers; {
+		page, err := u.Ask(ctx, member, r)
 		if err != nil {
 			return nil, err
 		}
@@ -112,6 +125,7 @@ func fetch(ctx context.Context, member int, ask Ask) (map[string]*mark, error) {
 			if second := page.Second[name]; second != nil && json.Unmarshal(second, &m.Second) != nil {
 				m.Second = &users.Rules{} // what is not understood allows nothing
 			}
+			m.Removed = true
 			theirs[name] = m
 			size += len(name) + len(encoded) + len(page.Second[name])
 		}
@@ -122,18 +136,6 @@ func fetch(ctx context.Context, member int, ask Ask) (map[string]*mark, error) {
 		r = &Request{After: page.Last}
 	}
 	return theirs, nil
-}
-
-// adopt adds a member's marks to the own ones. Only the own file can forget a user.
-func (u *Users) adopt(theirs map[string]*mark) {
-	u.amend(func(own map[string]*mark, files users.Listing) {
-		for name, m := range theirs {
-			m.Removed, m.Shared = true, false
-			if !files.Has(name) && m.Forgets >= files.Forgets(name) {
-				own[name] = merge(own[name], m)
-			}
-		}
-	})
 }
 
 // Await waits until a node that has started without marks has heard from the members. It reports false

@@ -6,14 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/users"
 )
 
-func always() bool { return true }
+func (n *node) askWith(ctx context.Context, ask func(context.Context, int, *Request) (Page, error)) {
+	n.Ask = ask
+	n.askMembers(ctx)
+}
 
-// ask is an Ask. Stopped members do not answer.
+// ask gets a member's page. Stopped members do not answer.
 func (s *site) ask(ctx context.Context, member int, r *Request) (Page, error) {
 	if s.nodes[member].Users == nil {
 		return Page{}, errors.New("no link")
@@ -74,7 +80,7 @@ func TestANodeWithoutMarksAsksTheMembersForAllPages(t *testing.T) {
 			t.Error("its empty page claims to be complete")
 		}
 
-		n.AskMembers(t.Context(), s.ask, always, func() {})
+		n.askWith(t.Context(), s.ask)
 		if got := len(n.own.Load().removed); got != count || s.firstPage(n).Wiped || !n.Await(t.Context()) {
 			t.Errorf("it knows %d users", got)
 		}
@@ -93,7 +99,7 @@ func TestALiarsAnswerOnlyNarrows(t *testing.T) {
 				return s.ask(ctx, member, r)
 			}
 
-			s.nodes[0].AskMembers(t.Context(), ask, always, func() {})
+			s.nodes[0].askWith(t.Context(), ask)
 			if got := s.nodes[0].answer("door"); got != want {
 				t.Errorf("after %s, door may use %q", lie, got)
 			}
@@ -113,8 +119,8 @@ func TestLoginsGoOnWithoutSilentMembersAndGetTheirAnswersLater(t *testing.T) {
 			return s.ask(ctx, member, r)
 		}
 
-		changed := make(chan bool, members)
-		go n.AskMembers(t.Context(), ask, always, func() { changed <- true })
+		var asking sync.WaitGroup
+		asking.Go(func() { n.askWith(t.Context(), ask) })
 		synctest.Wait()
 		if n.informed.Err() != nil {
 			t.Error("logins do not wait")
@@ -125,7 +131,7 @@ func TestLoginsGoOnWithoutSilentMembersAndGetTheirAnswersLater(t *testing.T) {
 		if got := allowed("door", ceilings()); got != halls {
 			t.Errorf("logins have waited for the answers, and may use %q", got)
 		}
-		<-changed
+		asking.Wait()
 		if got := allowed("door", ceilings()); got != "ab" {
 			t.Errorf("an open login may use %q", got)
 		}
@@ -140,4 +146,47 @@ func TestUsersThatWereRemovedAtAnOlderLevelGetTheirMarksAtTheRise(t *testing.T) 
 	}
 	s.settle()
 	s.expect("door", "ab")
+}
+
+func TestANodeThatRestartsBeforeTheAnswersWaitsAgain(t *testing.T) {
+	s := newOldSite(t)
+	s.add("other", "a")
+	s.start(s.nodes[0])
+	if !s.firstPage(s.nodes[0]).Wiped {
+		t.Error("the node counts as informed")
+	}
+}
+
+func TestASlowMemberDelaysNoOtherAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOldSite(t)
+		linked := time.Now().Add(time.Second)
+		ask := func(ctx context.Context, member int, r *Request) (Page, error) {
+			if member == 3 {
+				time.Sleep(time.Hour)
+			}
+			if time.Now().Before(linked) {
+				return Page{}, errors.New("no link")
+			}
+			return s.ask(ctx, member, r)
+		}
+
+		var asking sync.WaitGroup
+		defer asking.Wait()
+		asking.Go(func() { s.nodes[0].askWith(t.Context(), ask) })
+		s.nodes[0].Await(t.Context())
+		s.expect("door", "ab")
+	})
+}
+
+func TestOneMemberThatIsNoAdministratorIsNotBelieved(t *testing.T) {
+	s := newOldSite(t)
+	s.demoted = map[int]bool{0: true, 1: true, 2: true, 3: true}
+	s.oldLevel = false
+	s.nodes[3].learn(map[string]*mark{"stranger": {Entry: &users.Rules{}}})
+	s.nodes[0].askWith(t.Context(), s.ask)
+
+	if door, stranger := s.nodes[0].answer("door"), s.nodes[0].answer("stranger"); door != "ab" || stranger != halls {
+		t.Errorf("door may use %q, and a stranger %q", door, stranger)
+	}
 }

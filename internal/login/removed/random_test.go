@@ -158,7 +158,7 @@ func (p *play) observe() {
 
 	for _, n := range p.running() {
 		p.seen[n] = n.remember(p.seen[n])
-		if p.stalled || !p.IsMember(n.number) {
+		if p.stalled || !p.MayMark(n.number) {
 			continue
 		}
 

@@ -14,7 +14,6 @@ package removed
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -27,31 +26,32 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/marks"
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
-
-// maxRemoved limits the removed users among a node's own marks.
-const maxRemoved = 1 << 20
 
 // Config is what Open needs. It calls none of the functions.
 type Config struct {
 	DataDir string
-	Saves   *files.Retrier
 	Log     *zap.Logger
+	Changed func() // makes the broker apply new ceilings to connected clients
 
-	Self    func() int // this node's number
-	Members func() *membership.List
-	MayMark func() bool // the machine level and trust.toml let this node submit marks
-	Order   func(context.Context, command.Command) ([]effect.Outcome, error)
+	Self            func() int // this node's number
+	Level           func() uint64
+	Members         func() *membership.List
+	IsAdministrator func(member int) bool
+	Order           func(context.Context, command.Command) ([]effect.Outcome, error)
 }
 
 // Users has a node's own marks, and a copy of those in the replicated state.
 type Users struct {
+	// Ask asks a member for a page. Set it before Run.
+	Ask func(ctx context.Context, member int, r *Request) (Page, error)
+
 	config Config
 
-	changing sync.Mutex // held to replace and save own
+	changing sync.Mutex // held to replace or save own
 	own      atomic.Pointer[ownMarks]
+	saved    *ownMarks     // guarded by changing
 	state    sync.Map      // the encoded marks.List of each name
 	version  atomic.Uint64 // rises after each change that may alter a ceiling
 	due      pace.Signal   // Run has to review the marks
@@ -80,39 +80,38 @@ func Open(c Config, files users.Listing) (*Users, error) {
 	if stored != nil {
 		u.inform()
 	}
+	context.AfterFunc(u.informed, u.Wake) // Run then saves the marks
 	u.report.Store(&Report{})
 	u.follow(stored, files)
+	u.Save()
 	return u, nil
 }
 
-// Follow brings the marks up to date with new files. It refuses new users while too many are removed,
-// since dropping a mark instead would widen rights.
-func (u *Users) Follow(files users.Listing) error {
+// Follow brings the marks up to date with new files. Call Save once these are in force.
+func (u *Users) Follow(files users.Listing) {
+	u.changing.Lock()
+	defer u.changing.Unlock()
+	u.follow(u.own.Load().byName, files)
+}
+
+// learn merges marks of removed users into the own ones. A shared mark replaces its original.
+func (u *Users) learn(learnt map[string]*mark) {
 	u.changing.Lock()
 	defer u.changing.Unlock()
 
 	own := u.own.Load()
-	isNew := func(name string) bool { return !own.files.Has(name) && own.byName[name] == nil }
-	if len(own.removed) > maxRemoved && slices.ContainsFunc(files.Users(), isNew) {
-		return errors.New("over a million users were removed from users.toml; run foxmq user forget before you add any")
+	all := maps.Clone(own.byName)
+	for name, m := range learnt {
+		if m.Shared && all[name] != nil && m.decidesLike(all[name]) {
+			all[name] = m
+		} else if !m.Shared && !own.files.Has(name) && m.Forgets >= own.files.Forgets(name) {
+			all[name] = merge(all[name], m)
+		}
 	}
-
-	u.follow(own.byName, files)
-	return nil
+	u.follow(all, own.files)
 }
 
-// amend lets a function edit a copy of the own marks, and puts that in force.
-func (u *Users) amend(edit func(map[string]*mark, users.Listing)) {
-	u.changing.Lock()
-	defer u.changing.Unlock()
-
-	own := u.own.Load()
-	edited := maps.Clone(own.byName)
-	edit(edited, own.files)
-	u.follow(edited, own.files)
-}
-
-// follow puts in force what becomes of some marks under a version of the files, and saves it.
+// follow puts in force what becomes of some marks under a version of the files.
 func (u *Users) follow(last map[string]*mark, files users.Listing) {
 	own := &ownMarks{files: files, byName: map[string]*mark{}}
 	for _, name := range sortedNames(last, files.Users()) {
@@ -129,12 +128,6 @@ func (u *Users) follow(last map[string]*mark, files users.Listing) {
 	u.own.Store(own)
 	u.version.Add(1)
 	u.Wake()
-
-	err := u.config.Saves.Save(File, func() error { return write(u.config.DataDir, own.byName) })
-	if err != nil {
-		u.config.Log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
-			zap.Error(err), zap.String("hint", "free some disk space before you stop the node; it keeps trying"))
-	}
 }
 
 // sortedNames returns the names of some marks and some more names, each once.

@@ -196,8 +196,16 @@ func TestTheMarksOfAFormerMemberApplyUntilTheUserIsAddedAgain(t *testing.T) {
 	s.copyEntries(s.nodes[3])
 	s.settle()
 
+	open := s.nodes[0].Live("door")
+	open()
+
 	s.stop(s.nodes[3])
 	s.list = membership.Founding(make([]*ecdsa.PublicKey, 3))
+	s.nodes[0].Wake()
+	s.settle()
+	if got := allowed("door", open()); got != "a" {
+		t.Errorf("an open login may use %q", got)
+	}
 	s.retire("door")
 	s.expect("door", "a")
 
@@ -251,7 +259,33 @@ func TestARestoreAddsOnlyUnknownUsersToTheFile(t *testing.T) {
 	}
 
 	got, _ := os.ReadFile(path(dir)) // a failure shows below
-	if want := strings.TrimSuffix(own, "}") + `,"meter":{}}`; string(got) != want {
+	if want := strings.TrimSuffix(own, "}") + `,"meter":{"removed":false}}`; string(got) != want {
 		t.Errorf("the file is %s", got)
 	}
+}
+
+func TestAnAdministratorSpeaksForMembersThatAreNoneAnyMore(t *testing.T) {
+	s := newSite(t)
+	s.add("door", "a")
+	s.retire("door")
+
+	s.demoted = map[int]bool{1: true, 2: true, 3: true}
+	s.add("door", "b")
+	s.retire("door")
+	s.expect("door", "b")
+
+	// One administrator is enough for a member that has missed a change.
+	s.missAChange(s.nodes[3], false)
+	s.expect("door", "bc")
+}
+
+func TestAMemberWhoseRoomIsFullCanStillMarkARemoval(t *testing.T) {
+	s := newSite(t)
+	s.add("door", "a")
+	s.bound = 1
+	s.retire("door")
+
+	s.wipe(s.nodes[follower])
+	s.start(s.nodes[follower])
+	s.expect("door", "a")
 }

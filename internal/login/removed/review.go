@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
@@ -29,10 +31,19 @@ func (u *Users) Report() Report { return *u.report.Load() }
 // Wake makes Run review the marks.
 func (u *Users) Wake() { u.due.Raise() }
 
-// Run reviews the marks after each change, until ctx ends. It begins once the node has caught up, since
+// Run reviews the marks after each change, until ctx ends. It waits until the node has caught up, since
 // an older state may have marks that were withdrawn.
 func (u *Users) Run(ctx context.Context, caughtUp <-chan struct{}) {
-	for pace.Await(ctx, caughtUp) && pace.Await(ctx, u.due) {
+	defer u.Save()
+	if !pace.Await(ctx, caughtUp) {
+		return
+	}
+
+	var asking sync.WaitGroup
+	asking.Go(func() { u.askMembers(ctx) })
+	defer asking.Wait()
+
+	for pace.Await(ctx, u.due) {
 		retries := pace.Backoff{Min: time.Second, Max: time.Minute}
 		for !u.review(ctx) && ctx.Err() == nil {
 			u.due.Wait(ctx, retries.Next())
@@ -42,11 +53,12 @@ func (u *Users) Run(ctx context.Context, caughtUp <-chan struct{}) {
 
 // review brings the own marks and those in the replicated state in step, and reports whether they are.
 func (u *Users) review(ctx context.Context) (done bool) {
+	began := time.Now()
 	own := u.own.Load()
-	mayMark := u.config.MayMark()
+	mayMark := u.config.Level() >= level.Marks && u.speaks(u.config.Self())
 	report := Report{Full: u.Report().Full}
 	learnt := map[string]*mark{}
-	var urgent, spare []command.UserMark
+	var urgent, present []command.UserMark
 
 	for _, name := range sortedNames(own.byName, u.namesInState()) {
 		k := u.lookUp(own, name)
@@ -65,29 +77,27 @@ func (u *Users) review(ctx context.Context) (done bool) {
 			learnt[name] = new(*k.own)
 			learnt[name].Shared = true
 		case mayMark && own.files.Has(name):
-			spare = append(spare, u.changes(own, name, k)...)
+			present = append(present, u.changes(own, name, k)...)
 		case mayMark:
 			urgent = append(urgent, u.changes(own, name, k)...)
 		}
 	}
 
 	if len(learnt) > 0 {
-		u.amend(func(marks map[string]*mark, _ users.Listing) {
-			for name, m := range learnt {
-				if marks[name] == own.byName[name] { // otherwise the files have changed meanwhile
-					marks[name] = m
-				}
-			}
-		})
+		u.learn(learnt)
 	}
-
+	saved := u.Save()
 	u.publish(report) // now, since an order waits for a quorum
-	err := u.order(ctx, urgent, false)
-	report.Full = errors.Is(err, errFull)
-	u.publish(report)
+
+	// Any member can cause reviews, and they must not keep a processor busy.
+	pause := 3 * time.Since(began)
+	defer pace.Sleep(ctx, pause)
 
 	// The marks of present users are only a precaution, so they come last.
-	return err == nil && u.order(ctx, spare, true) == nil
+	err := u.order(ctx, urgent)
+	report.Full = errors.Is(err, errFull)
+	u.publish(report)
+	return err == nil && u.order(ctx, present) == nil && saved
 }
 
 // changes returns what this member has to change about the marks on a name in the replicated state.
@@ -95,7 +105,7 @@ func (u *Users) changes(own *ownMarks, name string, k knowledge) (all []command.
 	self := u.config.Self()
 	list := u.inState(name)
 	for member := range list {
-		if u.hasLeft(member) && (own.files.Has(name) || k.members[member] == nil) {
+		if !u.speaks(member) && (own.files.Has(name) || k.members[member] == nil) {
 			all = append(all, command.UserMark{Name: name, Member: member})
 		}
 	}
@@ -103,7 +113,7 @@ func (u *Users) changes(own *ownMarks, name string, k knowledge) (all []command.
 	// The file may be lost, or from a backup. So a member keeps what it had submitted, unless that is from
 	// before a removal which others have seen.
 	wanted := k.own
-	if kept := k.members[self]; kept != nil && (kept.Removed || k.lacks(kept) && !k.confirmed) {
+	if kept := k.members[self]; kept != nil && (kept.Removed || k.own == nil && !k.confirmed) {
 		wanted = merge(k.own, next(kept, name, own.files))
 	}
 
@@ -117,10 +127,15 @@ func (u *Users) changes(own *ownMarks, name string, k knowledge) (all []command.
 	return all
 }
 
-// publish replaces the report, and logs what is new in it.
+// publish replaces the report, and acts on a change of the removed users.
 func (u *Users) publish(r Report) {
-	last := u.report.Swap(&r)
-	if len(r.Removed) > 0 && !slices.Equal(r.Removed, last.Removed) {
+	if slices.Equal(r.Removed, u.report.Swap(&r).Removed) {
+		return
+	}
+
+	u.version.Add(1) // a member may have left
+	u.config.Changed()
+	if len(r.Removed) > 0 {
 		u.config.Log.Info("rules of removed users still limit logins under their names",
 			zap.Int("count", len(r.Removed)), zap.Strings("users", r.Removed[:min(len(r.Removed), 10)]),
 			zap.String("hint", "foxmq user forget NAME drops them"))
@@ -133,12 +148,12 @@ var errFull = errors.New("the replicated state has no room for more marks")
 const batchBytes = 16 << 10
 
 // order submits marks in batches, until one fails.
-func (u *Users) order(ctx context.Context, all []command.UserMark, spare bool) error {
+func (u *Users) order(ctx context.Context, all []command.UserMark) error {
 	// Withdrawals make room, and a large mark that does not fit must not hold up the others.
 	slices.SortStableFunc(all, func(a, b command.UserMark) int { return len(a.Value) - len(b.Value) })
 
 	for len(all) > 0 {
-		c := &command.SetMarks{Spare: spare}
+		c := &command.SetMarks{}
 		for size := 0; len(all) > 0 && size < batchBytes && len(c.Marks) < command.MaxMarks; all = all[1:] {
 			c.Marks = append(c.Marks, all[0])
 			size += len(all[0].Name) + len(all[0].Value)
@@ -157,20 +172,21 @@ func (u *Users) order(ctx context.Context, all []command.UserMark, spare bool) e
 }
 
 // ErrNoDrop is returned by Drop.
-var ErrNoDrop = errors.New("ask that member itself, or remove it first; all members must run 0.7.0 or later")
+var ErrNoDrop = errors.New("no marks of that member can be dropped here; if it is still a member, ask it itself")
 
-// Drop withdraws the marks of a member that has left, or those that this member has from a predecessor.
+// Drop withdraws the marks of a member that no longer speaks, or those of this member that its file lacks.
 func (u *Users) Drop(ctx context.Context, member int) error {
-	if !u.config.MayMark() || member != u.config.Self() && !u.hasLeft(member) {
-		return ErrNoDrop
-	}
-
 	own := u.own.Load()
 	var all []command.UserMark
 	for _, name := range u.namesInState() {
-		if value := u.inState(name)[member]; value != "" && (u.hasLeft(member) || value != own.byName[name].encode()) {
+		value := u.inState(name)[member]
+		if value != "" && (!u.speaks(member) || member == u.config.Self() && value != own.byName[name].encode()) {
 			all = append(all, command.UserMark{Name: name, Member: member})
 		}
 	}
-	return u.order(ctx, all, false)
+
+	if len(all) == 0 {
+		return ErrNoDrop
+	}
+	return u.order(ctx, all)
 }

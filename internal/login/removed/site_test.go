@@ -1,6 +1,7 @@
 package removed
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
@@ -72,8 +74,10 @@ type site struct {
 	accounts accounts // the operator's latest files
 	entries  entries
 
-	stalled  bool // there is no quorum
-	oldLevel bool // the machine level has no marks
+	stalled  bool         // there is no quorum
+	oldLevel bool         // the machine level has no marks
+	demoted  map[int]bool // the members that are no administrators
+	bound    int64        // the memory bound, if it is not 0
 	commands int
 	listings map[string]users.Listing // by the files' text
 }
@@ -109,8 +113,15 @@ func (s *site) emptyState() {
 	s.Watch(s.table)
 }
 
-func (s *site) MemoryBound() int64       { return 16 << 20 }
-func (s *site) IsMember(number int) bool { return s.list.Slot(number) >= 0 }
+func (s *site) MemoryBound() int64      { return cmp.Or(s.bound, 16<<20) }
+func (s *site) MayMark(number int) bool { return s.list.Slot(number) >= 0 && !s.demoted[number] }
+
+func (s *site) level() uint64 {
+	if s.oldLevel {
+		return level.Marks - 1
+	}
+	return level.Marks
+}
 
 func (s *site) must(err error) {
 	s.t.Helper()
@@ -132,6 +143,7 @@ func (s *site) listing(n *node) users.Listing {
 	return s.listings[key]
 }
 
+// start starts nodes. Below level.Marks, those without a file have yet to ask the members.
 func (s *site) start(nodes ...*node) {
 	for _, n := range nodes {
 		var err error
@@ -140,13 +152,20 @@ func (s *site) start(nodes ...*node) {
 			Log:     zap.NewNop(),
 			Self:    func() int { return n.number },
 			Members: func() *membership.List { return s.list },
-			MayMark: func() bool { return s.IsMember(n.number) && !s.oldLevel },
+			Changed: func() {},
+			Level:   s.level,
+
+			IsAdministrator: func(member int) bool { return !s.demoted[member] },
 			Order: func(_ context.Context, cmd command.Command) ([]effect.Outcome, error) {
 				return s.order(n.number, cmd.(*command.SetMarks))
 			},
 		}, s.listing(n))
 		s.must(err)
 		s.table.Each(func(e *effect.KeyValue) { n.Marked(e) })
+		if !s.oldLevel {
+			n.inform()
+			n.Save()
+		}
 	}
 }
 
@@ -200,7 +219,8 @@ func (s *site) copyEntries(nodes ...*node) {
 
 func (s *site) reload(n *node) {
 	if n.Users != nil {
-		s.must(n.Follow(s.listing(n)))
+		n.Follow(s.listing(n))
+		n.Save()
 	}
 }
 
@@ -214,12 +234,15 @@ func (s *site) deploy() {
 // settle lets the running nodes review their marks until none has a reason to.
 func (s *site) settle() {
 	s.t.Helper()
-	for range 10 {
+	ended, cancel := context.WithCancel(s.t.Context())
+	cancel() // so that a review does not pause
+
+	for range 20 {
 		idle := true
 		for _, n := range s.running() {
 			select {
 			case <-n.due:
-				n.review(s.t.Context())
+				n.review(ended)
 				idle = false
 			default:
 			}

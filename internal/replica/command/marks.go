@@ -22,10 +22,9 @@ type UserMark struct {
 }
 
 // SetMarks replaces or withdraws marks of the submitting member, and withdraws those of members that
-// have left. The outcome is Full if a mark did not fit; the others are set.
+// can no longer do so. The outcome is Full if a mark did not fit; the others are set.
 type SetMarks struct {
 	Marks []UserMark
-	Spare bool // these marks may fill only half of the member's room
 }
 
 const kindSetMarks = 117
@@ -42,8 +41,7 @@ func (*SetMarks) row() *row { return setMarksRow }
 
 // Append implements Command.
 func (c *SetMarks) Append(dst []byte) []byte {
-	dst = append(dst, kindSetMarks, codec.Bit(c.Spare, 1))
-	dst = codec.AppendNumbers(dst, uint64(len(c.Marks)))
+	dst = codec.AppendNumbers(append(dst, kindSetMarks), uint64(len(c.Marks)))
 	for _, m := range c.Marks {
 		dst = codec.AppendString(dst, m.Name)
 		dst = codec.AppendNumbers(dst, uint64(m.Member))
@@ -54,7 +52,7 @@ func (c *SetMarks) Append(dst []byte) []byte {
 
 func (d *Decoder) setMarks() *SetMarks {
 	d.Require(level.Marks)
-	c := &SetMarks{Spare: d.AtMost(1) == 1}
+	c := &SetMarks{}
 	d.Each(MaxMarks, func() {
 		name := d.Block(math.MaxUint16)
 		d.Check(validClientID(name), "invalid user name")

@@ -13,14 +13,17 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/step"
 )
 
+// roomFraction is the fraction of the memory bound that one member's marks may take.
+const roomFraction = 8
+
 // Host is what the marks need from the state machine.
 type Host interface {
 	// SettingFits reports whether settings may grow from used by more counted bytes.
 	SettingFits(used, more int64) bool
 	// MemoryBound returns the counted bytes at which the state stops growing.
 	MemoryBound() int64
-	// IsMember reports whether a number is in the present list of members.
-	IsMember(number int) bool
+	// MayMark reports whether a node is a present member, and an administrator.
+	MayMark(number int) bool
 }
 
 // Table holds the marks.
@@ -41,22 +44,16 @@ func New(s *step.Step, host Host) Table {
 // Set executes a SetMarks.
 func (all *Table) Set(c *command.SetMarks, res *effect.Result) effect.Outcome {
 	forbidden := func(m command.UserMark) bool {
-		return m.Member != res.Node && (m.Value != "" || all.host.IsMember(m.Member))
+		return m.Member != res.Node && (m.Value != "" || all.host.MayMark(m.Member))
 	}
 	if slices.ContainsFunc(c.Marks, forbidden) {
 		return effect.Invalid
 	}
 	all.step.CountRecheck()
 
-	// Each member has room of its own, so a liar can use up only that.
-	room := limit.SettingsPart(all.host.MemoryBound())
-	if !c.Spare {
-		room *= 2
-	}
-
 	outcome := effect.Applied
 	for _, m := range c.Marks {
-		if !all.set(m, room, res) {
+		if !all.set(m, res) {
 			outcome = effect.Full
 		}
 	}
@@ -64,7 +61,7 @@ func (all *Table) Set(c *command.SetMarks, res *effect.Result) effect.Outcome {
 }
 
 // set replaces a member's mark on a name, and reports whether there was room.
-func (all *Table) set(m command.UserMark, room int64, res *effect.Result) bool {
+func (all *Table) set(m command.UserMark, res *effect.Result) bool {
 	e := all.byName[m.Name]
 	if e == nil {
 		e = &entry{KeyValue: &effect.KeyValue{Key: m.Name}}
@@ -78,6 +75,9 @@ func (all *Table) set(m command.UserMark, room int64, res *effect.Result) bool {
 
 	next := &effect.KeyValue{Key: m.Name, Value: list.encode()}
 	stored := cost(m.Name, len(next.Value)) - cost(m.Name, len(e.Value))
+
+	// Each member has room of its own, so a liar can use up only that.
+	room := all.host.MemoryBound() / roomFraction
 	fits := limit.Within(room, all.held[m.Member], int(held)) && all.host.SettingFits(all.bytes, stored)
 	if !fits && m.Value != "" {
 		return false

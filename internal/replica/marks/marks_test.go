@@ -26,15 +26,15 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-func (f *fixture) MemoryBound() int64       { return 16 << 20 }
-func (f *fixture) IsMember(number int) bool { return f.left == 0 || number != f.left }
+func (f *fixture) MemoryBound() int64      { return 16 << 20 }
+func (f *fixture) MayMark(number int) bool { return f.left == 0 || number != f.left }
 
-func (f *fixture) submit(from int, spare bool, all ...command.UserMark) effect.Outcome {
-	return f.table.Set(&command.SetMarks{Marks: all, Spare: spare}, f.Next(from))
+func (f *fixture) submit(from int, all ...command.UserMark) effect.Outcome {
+	return f.table.Set(&command.SetMarks{Marks: all}, f.Next(from))
 }
 
 func (f *fixture) set(member int, name, value string) effect.Outcome {
-	return f.submit(member, false, command.UserMark{Name: name, Member: member, Value: value})
+	return f.submit(member, command.UserMark{Name: name, Member: member, Value: value})
 }
 
 func (f *fixture) all() map[string]marks.List {
@@ -44,11 +44,11 @@ func (f *fixture) all() map[string]marks.List {
 }
 
 // fill returns how many marks a member can add.
-func (f *fixture) fill(member int, spare bool) (count int) {
+func (f *fixture) fill(member int) (count int) {
 	for ; ; count++ {
-		m := command.UserMark{Name: fmt.Sprintf("%d %5v %3d", member, spare, count), Member: member}
+		m := command.UserMark{Name: fmt.Sprintf("%d %d", member, count), Member: member}
 		m.Value = strings.Repeat("x", 100_000)
-		if f.submit(member, spare, m) == effect.Full {
+		if f.submit(member, m) == effect.Full {
 			return count
 		}
 	}
@@ -83,28 +83,27 @@ func TestOthersCanOnlyWithdrawTheMarksOfAMemberThatHasLeft(t *testing.T) {
 	f := newFixture(t)
 	f.set(2, "door", "a")
 	withdrawal := command.UserMark{Name: "door", Member: 2}
-	parttest.Equal(t, "of a member", f.submit(1, false, withdrawal), effect.Invalid)
+	parttest.Equal(t, "of a member", f.submit(1, withdrawal), effect.Invalid)
 
 	f.left = 2
-	parttest.Equal(t, "forgery", f.submit(1, false, command.UserMark{Name: "door", Member: 2, Value: "b"}), effect.Invalid)
+	parttest.Equal(t, "forgery", f.submit(1, command.UserMark{Name: "door", Member: 2, Value: "b"}), effect.Invalid)
 	parttest.Equal(t, "marks", f.all(), map[string]marks.List{"door": {2: "a"}})
-	parttest.Equal(t, "of a former member", f.submit(1, false, withdrawal), effect.Applied)
+	parttest.Equal(t, "of a former member", f.submit(1, withdrawal), effect.Applied)
 	parttest.Equal(t, "names", len(f.all()), 0)
 }
 
 func TestAMemberFillsOnlyItsOwnRoomAlsoAfterALoad(t *testing.T) {
 	old := newFixture(t)
-	parttest.Equal(t, "spare marks", old.fill(1, true), 10)
-	parttest.Equal(t, "other marks", old.fill(1, false), 10)
+	parttest.Equal(t, "marks that fit", old.fill(1), 20)
 
 	f := newFixture(t)
 	f.Load(old.World, parttest.Loaders{record.KindMarks: f.table.Load})
 	parttest.Equal(t, "marks", f.all(), old.all())
 	parttest.Equal(t, "bytes", f.table.CountedBytes(), old.table.CountedBytes())
 	parttest.Equal(t, "one more", f.set(1, "door", strings.Repeat("x", 100_000)), effect.Full)
-	parttest.Equal(t, "marks of another member", f.fill(2, false), 20)
+	parttest.Equal(t, "marks of another member", f.fill(2), 20)
 
 	f.Full = true
 	parttest.Equal(t, "without memory", f.set(0, "door", "a"), effect.Full)
-	parttest.Equal(t, "withdrawal", f.set(1, "1  true   0", ""), effect.Applied)
+	parttest.Equal(t, "withdrawal", f.set(1, "1 0", ""), effect.Applied)
 }

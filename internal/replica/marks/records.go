@@ -1,6 +1,7 @@
 package marks
 
 import (
+	"bytes"
 	"maps"
 	"math"
 	"slices"
@@ -33,11 +34,9 @@ func (l List) encode() (encoded []byte) {
 }
 
 // Decode returns the list in the value of an effect.Marked.
-func Decode(encoded []byte) List { return decode(new(codec.NewDecoder(encoded, nil))) }
-
-func decode(d *codec.Decoder) List {
+func Decode(encoded []byte) List {
 	l := List{}
-	for len(d.Rest) > 0 && d.Err == nil {
+	for d := codec.NewDecoder(encoded, nil); len(d.Rest) > 0 && d.Err == nil; {
 		value := string(d.Block(command.MaxMarkValue))
 		d.Each(event.MaxMembers, func() { l[int(d.AtMost(event.MaxMembers-1))] = value })
 	}
@@ -62,10 +61,10 @@ func (e *entry) AppendValue(dst []byte) []byte {
 func (all *Table) Load(r *record.Reader) record.Record {
 	r.Require(level.Marks)
 	name := string(r.Block(math.MaxUint16))
-	list := decode(&r.Decoder.Decoder)
+	list := Decode(r.Rest)
 
 	e := &entry{KeyValue: &effect.KeyValue{Key: name, Value: list.encode()}}
-	r.Check(len(e.Value) > 0 && all.byName[name] == nil, "a name has no marks, or two records")
+	r.Check(len(e.Value) > 0 && bytes.Equal(e.Value, r.Fixed(len(r.Rest))), "malformed marks")
 
 	all.byName[name] = e
 	all.bytes += cost(name, len(e.Value))
