@@ -3,8 +3,8 @@ package foxmq
 import (
 	"context"
 	"net"
+	"slices"
 
-	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/login"
 	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -52,9 +52,10 @@ func (i *instance) openRemovedUsers() error {
 		Changed: func() { i.broker.UsersChanged() },
 		Self:    i.number,
 		Level:   func() uint64 { return i.node.Node().Level() },
-		Members: func() *membership.List { return i.node.Node().List() },
-
-		IsAdministrator: func(member int) bool { return i.node.Trust().IsAdministrator(member) },
+		Members: func() []int { return i.members.Numbers() },
+		Speakers: func() []int {
+			return slices.DeleteFunc(i.members.Numbers(), func(n int) bool { return !i.node.Trust().IsAdministrator(n) })
+		},
 		Order: func(ctx context.Context, cmd command.Command) ([]effect.Outcome, error) {
 			return i.broker.Order(ctx, fair.Key{}, cmd)
 		},

@@ -30,6 +30,12 @@ func TestSettingsWithoutEffectAreNamed(t *testing.T) {
 	expectTyped(t, "check", exit.OK, "joins no cluster")
 }
 
+func TestCheckWarnsOfLostPermissions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeTree(t, map[string]string{"foxmq.d/foxmq.toml": "", "var/permission-entries.json": `["door"]`})
+	expectTyped(t, "check --data-dir var", exit.OK, "had permissions, but now everything is allowed")
+}
+
 func TestCheckFindsTheDataOfTheService(t *testing.T) {
 	t.Chdir(t.TempDir())
 	before := remote.Service

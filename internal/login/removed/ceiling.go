@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -52,19 +51,11 @@ func (u *Users) lookUp(own *ownMarks, name string) knowledge {
 	return k
 }
 
-// speaks reports whether a node is a present member whose marks trust.toml accepts.
-func (u *Users) speaks(node int) bool {
-	return u.config.Members().Slot(node) >= 0 && u.config.IsAdministrator(node)
-}
-
-// speakers returns the members that speak.
-func (u *Users) speakers() []int {
-	return slices.DeleteFunc(membership.Numbers(u.config.Members().Members), func(n int) bool { return !u.speaks(n) })
-}
+func (u *Users) speaks(node int) bool { return slices.Contains(u.config.Speakers(), node) }
 
 // hasCorrect reports whether so many marks match that one is from a correct member that speaks.
 func (u *Users) hasCorrect(marks map[int]*mark, matches func(*mark) bool) bool {
-	speakers := u.speakers()
+	speakers := u.config.Speakers()
 	count := container.Count(speakers, func(n int) bool { return marks[n] != nil && matches(marks[n]) })
 	return count > 0 && count > event.Members(len(speakers)).Faulty()
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -38,11 +38,7 @@ func (u *Users) Page(_ context.Context, r *Request) (Page, error) {
 	page.Wiped = u.informed.Err() == nil
 
 	own := u.own.Load()
-	first, found := slices.BinarySearch(own.removed, r.After)
-	if found {
-		first++
-	}
-
+	first, _ := slices.BinarySearch(own.removed, r.After+"\x00") // no name lies between the two
 	size := 0
 	for _, name := range own.removed[first:] {
 		m := *own.byName[name]
@@ -67,8 +63,8 @@ const patience = 10 * time.Second
 // askMembers adds the other members' removed users to the own ones, which can only narrow rights. It
 // returns when all members have answered, or when they can submit marks.
 func (u *Users) askMembers(ctx context.Context) {
-	list := u.config.Members()
-	others := slices.DeleteFunc(membership.Numbers(list.Members), func(n int) bool { return n == u.config.Self() })
+	faulty := event.Members(len(u.config.Members())).Faulty()
+	others := slices.DeleteFunc(u.config.Members(), func(n int) bool { return n == u.config.Self() })
 
 	defer u.inform()
 	defer time.AfterFunc(patience, u.inform).Stop()
@@ -80,14 +76,14 @@ func (u *Users) askMembers(ctx context.Context) {
 
 	pace.Parallel(others, func(_, member int) {
 		retries := pace.Backoff{Min: time.Second, Max: patience}
-		for u.config.Level() < level.Marks || len(u.speakers()) == 0 {
+		for u.config.Level() < level.Marks || len(u.config.Speakers()) == 0 {
 			theirs, err := u.fetch(ctx, member)
 
 			// Unless an administrator names a user, more members must do so than may lie.
 			mu.Lock()
 			for name := range theirs {
 				senders[name]++
-				if senders[name] <= list.Size().Faulty() && !u.speaks(member) {
+				if senders[name] <= faulty && !u.speaks(member) {
 					delete(theirs, name)
 				}
 			}
@@ -96,11 +92,14 @@ func (u *Users) askMembers(ctx context.Context) {
 				u.learn(theirs)
 				silent--
 			}
-			if len(tried) == len(others) && silent <= list.Size().Faulty() {
+			if len(tried) == len(others) && silent <= faulty {
 				u.inform()
 			}
 			mu.Unlock()
 
+			if len(theirs) > 0 {
+				u.config.Changed()
+			}
 			if err == nil || !pace.Sleep(ctx, retries.Next()) {
 				return
 			}

@@ -21,7 +21,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/marks"
@@ -35,11 +34,11 @@ type Config struct {
 	Log     *zap.Logger
 	Changed func() // makes the broker apply new ceilings to connected clients
 
-	Self            func() int // this node's number
-	Level           func() uint64
-	Members         func() *membership.List
-	IsAdministrator func(member int) bool
-	Order           func(context.Context, command.Command) ([]effect.Outcome, error)
+	Self     func() int // this node's number
+	Level    func() uint64
+	Members  func() []int
+	Speakers func() []int // the members whose marks trust.toml accepts
+	Order    func(context.Context, command.Command) ([]effect.Outcome, error)
 }
 
 // Users has a node's own marks, and a copy of those in the replicated state.

@@ -1,7 +1,6 @@
 package removed
 
 import (
-	"crypto/ecdsa"
 	"errors"
 	"fmt"
 	"os"
@@ -9,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica/command"
 )
 
@@ -178,7 +176,7 @@ func TestAnAdministratorDropsTheMarksOfALiarThatHasGone(t *testing.T) {
 			asked = s.nodes[3]
 			s.start(asked)
 		} else {
-			s.list = membership.Founding(make([]*ecdsa.PublicKey, 3))
+			s.members = []int{0, 1, 2}
 		}
 		s.settle()
 		s.must(asked.Drop(t.Context(), 3))
@@ -200,7 +198,7 @@ func TestTheMarksOfAFormerMemberApplyUntilTheUserIsAddedAgain(t *testing.T) {
 	open()
 
 	s.stop(s.nodes[3])
-	s.list = membership.Founding(make([]*ecdsa.PublicKey, 3))
+	s.members = []int{0, 1, 2}
 	s.nodes[0].Wake()
 	s.settle()
 	if got := allowed("door", open()); got != "a" {

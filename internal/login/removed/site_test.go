@@ -3,7 +3,6 @@ package removed
 import (
 	"cmp"
 	"context"
-	"crypto/ecdsa"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,7 +15,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/marks"
@@ -66,10 +64,10 @@ func (e entries) text() string {
 // site is four members and a follower around the state machine's table of marks.
 type site struct {
 	*parttest.World
-	t     *testing.T
-	table *marks.Table
-	list  *membership.List
-	nodes []*node
+	t       *testing.T
+	table   *marks.Table
+	members []int
+	nodes   []*node
 
 	accounts accounts // the operator's latest files
 	entries  entries
@@ -93,7 +91,7 @@ type node struct {
 func newSite(t *testing.T) *site {
 	s := &site{
 		t:        t,
-		list:     membership.Founding(make([]*ecdsa.PublicKey, members)),
+		members:  []int{0, 1, 2, 3},
 		accounts: accounts{rates: map[string]int{}, forgets: map[string]int{}},
 		entries:  entries{},
 		listings: map[string]users.Listing{},
@@ -114,7 +112,11 @@ func (s *site) emptyState() {
 }
 
 func (s *site) MemoryBound() int64      { return cmp.Or(s.bound, 16<<20) }
-func (s *site) MayMark(number int) bool { return s.list.Slot(number) >= 0 && !s.demoted[number] }
+func (s *site) MayMark(number int) bool { return slices.Contains(s.speakers(), number) }
+
+func (s *site) speakers() []int {
+	return slices.DeleteFunc(slices.Clone(s.members), func(n int) bool { return s.demoted[n] })
+}
 
 func (s *site) level() uint64 {
 	if s.oldLevel {
@@ -148,14 +150,13 @@ func (s *site) start(nodes ...*node) {
 	for _, n := range nodes {
 		var err error
 		n.Users, err = Open(Config{
-			DataDir: n.dir,
-			Log:     zap.NewNop(),
-			Self:    func() int { return n.number },
-			Members: func() *membership.List { return s.list },
-			Changed: func() {},
-			Level:   s.level,
-
-			IsAdministrator: func(member int) bool { return !s.demoted[member] },
+			DataDir:  n.dir,
+			Log:      zap.NewNop(),
+			Self:     func() int { return n.number },
+			Members:  func() []int { return slices.Clone(s.members) },
+			Changed:  func() {},
+			Level:    s.level,
+			Speakers: s.speakers,
 			Order: func(_ context.Context, cmd command.Command) ([]effect.Outcome, error) {
 				return s.order(n.number, cmd.(*command.SetMarks))
 			},
