@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -25,16 +24,12 @@ func path(dataDir string) string { return filepath.Join(dataDir, File) }
 
 // read returns the marks of a data directory, or nil if it has no File.
 func read(dataDir string) (map[string]*mark, error) {
-	data, err := os.ReadFile(path(dataDir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-
 	var stored map[string]*mark
+	data, err := os.ReadFile(path(dataDir))
 	if err == nil {
 		stored, err = parse(data)
 	}
-	if err != nil {
+	if files.UnlessMissing(err) != nil {
 		return nil, hint.With(fmt.Errorf("read the rules of removed users in %s: %w", path(dataDir), err),
 			"delete the file; the node then has the rules that the cluster keeps")
 	}

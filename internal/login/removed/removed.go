@@ -114,14 +114,11 @@ func (u *Users) learn(learnt map[string]*mark) {
 func (u *Users) follow(last map[string]*mark, files users.Listing) {
 	own := &ownMarks{files: files, byName: map[string]*mark{}}
 	for _, name := range sortedNames(last, files.Users()) {
-		m := next(last[name], name, files)
-		if m == nil {
-			continue
-		}
-
-		own.byName[name] = m
-		if m.Removed {
-			own.removed = append(own.removed, name)
+		if m := next(last[name], name, files); m != nil {
+			own.byName[name] = m
+			if m.Removed {
+				own.removed = append(own.removed, name)
+			}
 		}
 	}
 	u.own.Store(own)

@@ -144,11 +144,10 @@ func (u *Users) publish(r Report) {
 
 var errFull = errors.New("the replicated state has no room for more marks")
 
-// batchBytes is the size at which a command ends, so that clients' messages need not wait long behind it.
-const batchBytes = 16 << 10
-
 // order submits marks in batches, until one fails.
 func (u *Users) order(ctx context.Context, all []command.UserMark) error {
+	const batchBytes = 16 << 10 // so that clients' messages need not wait long behind a command
+
 	// Withdrawals make room, and a large mark that does not fit must not hold up the others.
 	slices.SortStableFunc(all, func(a, b command.UserMark) int { return len(a.Value) - len(b.Value) })
 
