@@ -150,7 +150,7 @@ func TestKeysAreTakenOrNamed(t *testing.T) {
 	s, logged := observed(t, "[[source]]\ntype = 'jwt'\nurl = '"+serve(t, answering(200, set)).URL+"'\n")
 	for _, test := range []struct{ id, want, log string }{
 		{"padded", "in", `key 2, "broken": illegal base64`},
-		{"broken", "no answer", `there is no key "broken" for algorithm ES256`},
+		{"broken", "unknown", `there is no key "broken" for algorithm ES256`},
 	} {
 		token := sign(t, jwt.SigningMethodES256, private, jwt.MapClaims{"sub": "bob"}, map[string]any{"kid": test.id})
 		_, err := s.Authenticate(t.Context(), bearer(token), nobody)

@@ -113,20 +113,11 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &Grant{}
-	g.Expires, err = validity(claims, time.Now())
+	g, err := j.checkClaims(claims, l)
 	if err != nil {
 		return nil, err
 	}
-	for _, d := range j.requirements {
-		if err := d.check(claims, l); err != nil {
-			return nil, err
-		}
-	}
-	g.User, _ = claimIn(claims, j.user).(string)
-	if users.CheckName(g.User) != nil {
-		return nil, because(ErrWrong, "claim %s is missing or is not a user name; see user-claim", j.user)
-	}
+
 	j.warnOfAudience(claims["aud"])
 	p := profile{
 		Superuser:  claims["is_superuser"],
@@ -138,6 +129,25 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 		return nil, fmt.Errorf("token of %q: %w", g.User, err)
 	}
 	return g, nil
+}
+
+// checkClaims returns the user and the end of the login that a token's claims allow, or ErrWrong.
+func (j *jwtSource) checkClaims(claims map[string]any, l *Login) (*Grant, error) {
+	expires, err := validity(claims, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range j.requirements {
+		if err := d.check(claims, l); err != nil {
+			return nil, err
+		}
+	}
+
+	user, _ := claimIn(claims, j.user).(string)
+	if users.CheckName(user) != nil {
+		return nil, because(ErrWrong, "claim %s is missing or is not a user name; see user-claim", j.user)
+	}
+	return &Grant{User: user, Expires: expires}, nil
 }
 
 // Kinds of ErrUnknown for a token that no current key has signed.
@@ -152,22 +162,46 @@ var (
 func (j *jwtSource) verify(ctx context.Context, l *Login) (map[string]any, error) {
 	claims, err := j.parse(string(l.Password))
 
-	// An issuer may also replace a key and keep its id, or use no ids.
 	set, hasServer := j.keys.(*keySet)
 	mayBeNew := errors.Is(err, errNoKey) || errors.Is(err, errOtherKey)
 	if !hasServer || !mayBeNew {
 		return claims, err
 	}
 
-	fresh, problem := set.update(ctx, l)
+	// An issuer may also replace a key and keep its id, or use no ids, so each of these tokens may cause
+	// a request. But a failure of the server excuses only those that a missing key would admit: the
+	// others must count for bans.
+	key, mayBeValid := j.readUnverified(l)
+	if errors.Is(err, errOtherKey) || !mayBeValid {
+		_ = set.update(ctx, l, set.pause())
+		return j.parse(string(l.Password))
+	}
+
+	problem := set.lookUp(ctx, l, key)
 	claims, err = j.parse(string(l.Password))
-	if errors.Is(err, errNoKey) && problem != nil {
-		return nil, problem
+	switch {
+	case problem == nil || !errors.Is(err, errNoKey):
+		return claims, err
+	case errors.Is(problem, errMaybeNew):
+		return nil, because(errMaybeNew, "key %.64q could not be looked up in time", key.id)
 	}
-	if refusal, ok := errors.AsType[*explained](err); ok && !fresh {
-		return nil, because(errMaybeNew, "%s; the key set is older than the login", refusal.reason)
+	return nil, problem
+}
+
+// keyName is what a token says about its key.
+type keyName struct{ algorithm, id string }
+
+// readUnverified returns the key that a login's token names, and whether its claims would admit it.
+func (j *jwtSource) readUnverified(l *Login) (_ keyName, mayBeValid bool) {
+	claims := jwt.MapClaims{}
+	token, _, err := j.parser.ParseUnverified(string(l.Password), claims)
+	if err != nil {
+		return keyName{}, false
 	}
-	return claims, err
+
+	id, _ := token.Header["kid"].(string)
+	_, err = j.checkClaims(claims, l)
+	return keyName{token.Method.Alg(), id}, err == nil
 }
 
 // parse is verify with the current keys. Each error is an ErrUnknown.

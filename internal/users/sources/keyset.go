@@ -23,12 +23,15 @@ const (
 	// retryAfter is the least time before the key set is fetched again after a failure, or because
 	// none of its keys has signed a token.
 	retryAfter = 10 * time.Second
+	// lookUpAfter replaces retryAfter for a key that no token has named before, while the server answers.
+	// A login can wait that long, so a new key is told from a forged one without a refusal.
+	lookUpAfter = time.Second
 	// keepKeys is how long keys are used while their server is unreachable.
 	keepKeys = 24 * time.Hour
 	// maxLeftOut is how many unusable keys the log names.
 	maxLeftOut = 100
-	// maxUnverified is how many tokens a keySet remembers.
-	maxUnverified = 4096
+	// maxMissing is how many names of missing keys a keySet remembers.
+	maxMissing = 4096
 )
 
 var (
@@ -56,8 +59,8 @@ type keySet struct {
 	started  uint64 // the number of the last request; the first is 1
 	answered uint64 // the number of the request that gave the keys
 
-	// For tokens that no key has verified, the value of started when each was first seen.
-	unverified map[[sha256.Size]byte]uint64
+	// For keys that the set lacks, the value of started when a token first named each.
+	missing map[[sha256.Size]byte]uint64
 
 	running chan struct{}      // closed when the request ends; nil if there is none
 	cancel  context.CancelFunc // ends the running request
@@ -67,9 +70,9 @@ type keySet struct {
 
 func (t *table) newKeySet(c *jwtTable) (keyring, error) {
 	s := &keySet{
-		refresh:    cmp.Or(time.Duration(c.RefreshInterval), defaultRefresh),
-		log:        t.log,
-		unverified: map[[sha256.Size]byte]uint64{},
+		refresh: cmp.Or(time.Duration(c.RefreshInterval), defaultRefresh),
+		log:     t.log,
+		missing: map[[sha256.Size]byte]uint64{},
 	}
 	if s.refresh < minRefresh {
 		return nil, t.fail("refresh-interval", "want a time from %v to 1d", minRefresh)
@@ -116,15 +119,11 @@ func (s *keySet) Close() {
 // pause returns the least time between two requests.
 func (s *keySet) pause() time.Duration { return min(s.refresh, retryAfter) }
 
-// update fetches the set for a login whose token no current key has signed, unless the last request is
-// too recent. It reports whether the keys were requested after the token was first seen: only then
-// can the token's key not be newer than they are. The error says why the server has not answered.
-func (s *keySet) update(ctx context.Context, l *Login) (fresh bool, _ error) {
-	digest := sha256.Sum256(l.Password)
-
+// update fetches the set for a login, unless the last request ended less than a pause ago, and waits
+// for any running request. The error says why the server has not answered.
+func (s *keySet) update(ctx context.Context, l *Login, pause time.Duration) error {
 	s.mu.Lock()
-	seen := s.firstSeen(digest)
-	if time.Since(s.tried) >= s.pause() {
+	if time.Since(s.tried) >= pause {
 		s.start()
 	}
 	running := s.running
@@ -133,27 +132,61 @@ func (s *keySet) update(ctx context.Context, l *Login) (fresh bool, _ error) {
 	if running != nil {
 		l.release() // logins with known keys must not queue behind this one
 		if !pace.Await(ctx, running) {
-			return false, errKeysLate
+			return errKeysLate
 		}
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return false, errKeysClosed
+		return errKeysClosed
 	}
-	return s.answered > seen, s.problem
+	return s.problem
 }
 
-// firstSeen returns how many requests had started when a token was first seen. The caller holds mu.
-func (s *keySet) firstSeen(digest [sha256.Size]byte) uint64 {
-	if seen, ok := s.unverified[digest]; ok {
+// lookUp fetches the set for a login whose key it lacks. Without an error, the set has the key now, or
+// was requested after a token first named the key. The error is errMaybeNew if the login has no time
+// to wait for such a request; any other says why the server has not answered.
+func (s *keySet) lookUp(ctx context.Context, l *Login, key keyName) error {
+	seen := s.firstSeen(key)
+	if err := s.update(ctx, l, s.pause()); err != nil {
+		return err
+	}
+
+	s.mu.Lock()
+	decided := s.answered > seen || len(s.keys.find(key.algorithm, key.id)) > 0
+	due := s.tried.Add(lookUpAfter)
+	s.mu.Unlock()
+	if decided {
+		return nil
+	}
+
+	l.release()
+	end, limited := ctx.Deadline()
+	if limited && !due.Before(end) || !pace.Sleep(ctx, time.Until(due)) {
+		return errMaybeNew
+	}
+
+	err := s.update(ctx, l, lookUpAfter)
+	if errors.Is(err, errKeysLate) { // the server had only a part of the login's time
+		return errMaybeNew
+	}
+	return err
+}
+
+// firstSeen returns how many requests had started when a token first named a missing key.
+func (s *keySet) firstSeen(key keyName) uint64 {
+	digest := sha256.Sum256([]byte(key.algorithm + " " + key.id)) // an id may be long
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if seen, ok := s.missing[digest]; ok {
 		return seen
 	}
-	if len(s.unverified) >= maxUnverified {
-		clear(s.unverified) // a forgotten token is only told once more to try again
+	if len(s.missing) >= maxMissing {
+		clear(s.missing) // a forgotten key is only looked up once more
 	}
-	s.unverified[digest] = s.started
+	s.missing[digest] = s.started
 	return s.started
 }
 

@@ -177,28 +177,89 @@ func TestASlowKeySetServesTheNextLogin(t *testing.T) {
 }
 
 func TestANewKeyIsNoWrongPassword(t *testing.T) {
+	withKey(t, "just after a request", oldKey, func(t *testing.T, p *provider, s *Sources) {
+		p.set(publishing(addedKey))
+		var logins sync.WaitGroup
+		for range 4 * defaultRequests {
+			logins.Go(func() { expectLogin(t, s, addedKey, "in") })
+		}
+		logins.Wait()
+		expectLogin(t, s, oldKey, "unknown")
+
+		p.set(publishing(oldKey))
+		advance(retryAfter)
+		expectLogin(t, s, oldKey, "in")
+	})
+	withKey(t, "during an outage", oldKey, func(t *testing.T, p *provider, s *Sources) {
+		p.set(answering(http.StatusBadGateway, ""))
+		for range 10 {
+			expectLogin(t, s, addedKey, "no answer")
+			advance(lookUpAfter)
+		}
+		if asked := p.asked.Load(); asked > 3 {
+			t.Errorf("%d requests to a failing server", asked)
+		}
+
+		p.set(publishing(addedKey))
+		advance(retryAfter)
+		expectLogin(t, s, addedKey, "in")
+	})
+	withKey(t, "no time to wait", oldKey, func(t *testing.T, p *provider, s *Sources) {
+		s.all()[0].timeout = lookUpAfter / 2
+		p.set(publishing(addedKey))
+		expectLogin(t, s, addedKey, "no answer")
+		if got := s.Status()[0]; got.Failing {
+			t.Errorf("the server answers, but the status is %+v", got)
+		}
+
+		advance(lookUpAfter)
+		expectLogin(t, s, addedKey, "in")
+	})
+}
+
+func TestAWrongSignatureIsAWrongPasswordAndRefreshesTheKeys(t *testing.T) {
 	for name, keys := range map[string][2]signingKey{
-		"new id":  {oldKey, addedKey},
 		"same id": {oldKey, {id: oldKey.id, seed: "added"}},
 		"no id":   {{seed: "old"}, {seed: "added"}},
 	} {
 		withKey(t, name, keys[0], func(t *testing.T, p *provider, s *Sources) {
-			p.set(answering(http.StatusBadGateway, ""))
-			expectLogin(t, s, keys[1], "no answer")
+			expectLogin(t, s, keys[1], "unknown")
+			p.set(hanging)
 			advance(retryAfter)
-			expectLogin(t, s, keys[1], "no answer")
+			expectLogin(t, s, keys[1], "unknown")
 
 			p.set(publishing(keys[1]))
-			advance(retryAfter)
+			advance(maxTimeout + retryAfter)
 			expectLogin(t, s, keys[1], "in")
-			advance(retryAfter)
-			expectLogin(t, s, keys[0], "unknown")
 
 			p.set(publishing(keys[0]))
 			advance(retryAfter)
 			expectLogin(t, s, keys[0], "in")
 		})
 	}
+}
+
+func TestAnOutageExcusesNoTokenWithWrongClaims(t *testing.T) {
+	withKey(t, "503", oldKey, func(t *testing.T, p *provider, s *Sources) {
+		s.all()[0].source.(*jwtSource).requirements = []requirement{{path: []string{"iss"}, want: "us"}}
+		p.set(answering(http.StatusServiceUnavailable, ""))
+		advance(defaultRefresh)
+
+		for _, c := range []struct {
+			claims jwt.MapClaims
+			want   string
+		}{
+			{jwt.MapClaims{"sub": "bob", "iss": "us"}, "no answer"},
+			{jwt.MapClaims{"sub": "bob", "iss": "us", "exp": 1}, "unknown"},
+			{jwt.MapClaims{"sub": "bob", "iss": "them"}, "unknown"},
+			{jwt.MapClaims{"iss": "us"}, "unknown"},
+		} {
+			token := sign(t, jwt.SigningMethodEdDSA, addedKey.private(), c.claims, map[string]any{"kid": addedKey.id})
+			if _, err := s.Authenticate(t.Context(), bearer(token), nobody); outcome(err) != c.want {
+				t.Errorf("%v: %v, want %s", c.claims, err, c.want)
+			}
+		}
+	})
 }
 
 func TestAWithdrawnKeyEndsOnAnIdleNode(t *testing.T) {
@@ -216,30 +277,36 @@ func TestAWithdrawnKeyEndsOnAnIdleNode(t *testing.T) {
 	})
 }
 
-func TestUnknownKeysCauseFewRequests(t *testing.T) {
+func TestInventedKeysAreWrongPasswordsAndCauseFewRequests(t *testing.T) {
 	withKey(t, "flood", oldKey, func(t *testing.T, p *provider, s *Sources) {
-		for i := range 100 {
-			expectLogin(t, s, signingKey{id: "x" + strconv.Itoa(i)}, "no answer")
-		}
-		if got := s.Status()[0]; got.Failing {
-			t.Errorf("the server answers, but the status is %+v", got)
-		}
+		invented := func(i int) signingKey { return signingKey{id: "x" + strconv.Itoa(i)} }
 
-		// One request decides about all tokens that came before it.
-		advance(retryAfter)
+		// One request decides about all keys that were named before it.
+		var logins sync.WaitGroup
 		for i := range 100 {
-			expectLogin(t, s, signingKey{id: "x" + strconv.Itoa(i)}, "unknown")
+			logins.Go(func() { expectLogin(t, s, invented(i), "unknown") })
+		}
+		logins.Wait()
+		for i := range 100 {
+			expectLogin(t, s, invented(i), "unknown")
 		}
 		if asked := p.asked.Load(); asked != 2 {
 			t.Errorf("%d requests, want 2", asked)
 		}
 
-		set := s.all()[0].source.(*jwtSource).keys.(*keySet)
-		for i := range maxUnverified {
-			_, _ = set.update(t.Context(), bearer(strconv.Itoa(i)))
+		for i := range 20 {
+			expectLogin(t, s, invented(100+i), "unknown")
 		}
-		if n := len(set.unverified); n > maxUnverified {
-			t.Errorf("%d tokens are remembered", n)
+		if got := s.Status()[0]; got.Failing {
+			t.Errorf("the server answers, but the status is %+v", got)
+		}
+
+		set := s.all()[0].source.(*jwtSource).keys.(*keySet)
+		for i := range maxMissing {
+			set.firstSeen(keyName{id: strconv.Itoa(i)})
+		}
+		if n := len(set.missing); n > maxMissing {
+			t.Errorf("%d keys are remembered", n)
 		}
 	})
 }
@@ -259,9 +326,10 @@ func TestATokenOfAnotherIssuerReachesItsSource(t *testing.T) {
 		_, second := newProvider(t, nil)
 		second.source = refusing{}
 		both := inOrder(s.all()[0], second)
-		expectLogin(t, both, addedKey, "no answer")
-		advance(retryAfter)
 		expectLogin(t, both, addedKey, "wrong")
+
+		s.all()[0].timeout = lookUpAfter / 2 // too short to look a key up
+		expectLogin(t, both, signingKey{id: "3"}, "wrong")
 	})
 }
 

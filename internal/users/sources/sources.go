@@ -168,7 +168,7 @@ func (s *Sources) Len() int { return len(s.all()) }
 // answer, the later ones are not asked, since the user may belong to the silent source.
 //
 // A token whose key may be newer than a key set goes on to the later sources, since it may be another
-// issuer's. If none of them admits it, the client is told to try again.
+// issuer's. If none of them knows it, the client is told to try again.
 func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user string) bool) (*Grant, error) {
 	if l.User != "" && local(l.User) {
 		return nil, ErrUnknown
@@ -197,11 +197,6 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		limited, cancel := shareDeadline(ctx, among)
 		a, err := m.ask(limited, l)
 		cancel()
-
-		// Only a source of tokens refuses the token itself. Others take it for a user's wrong password.
-		if _, ofTokens := m.source.(*jwtSource); undecided && !ofTokens && errors.Is(err, ErrWrong) {
-			break
-		}
 		if err != nil {
 			return nil, err
 		}
