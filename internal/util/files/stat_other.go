@@ -11,7 +11,7 @@ import (
 // inheritOwner does nothing: new files get their access rights from the directory.
 func inheritOwner(*os.File, string) {}
 
-func groupAccess(string) fs.FileMode { return 0 }
+func inheritReaders(*os.File, string) fs.FileMode { return 0 }
 
 // InheritOwners does nothing, as inheritOwner.
 func InheritOwners(string) error { return nil }

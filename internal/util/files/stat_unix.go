@@ -28,17 +28,24 @@ func inheritOwner(f *os.File, path string) {
 	}
 }
 
-// groupAccess returns the permission that root must keep when it replaces the file at path. If the file
-// is root's and has another group, a node may read it only as a member of that group.
-func groupAccess(path string) fs.FileMode {
+// inheritReaders returns the permission that root must keep when f replaces the file at path. A node may
+// read a file of root's only as a member of its group, or by its ACL, which f then gets too.
+func inheritReaders(f *os.File, path string) fs.FileMode {
 	info, err := os.Stat(path)
 	if err != nil || os.Geteuid() != 0 {
 		return 0
 	}
-	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || owner.Uid != 0 || owner.Gid == 0 {
+	owner, ok := info.Sys().(*syscall.Stat_t)
+	if !ok || owner.Uid != 0 {
 		return 0
 	}
-	if info.Mode()&0o044 != 0o040 { // a file that all can read was not shared with the group on purpose
+	if info.Mode()&0o044 != 0o040 { // a file that all can read was not shared on purpose
+		return 0
+	}
+
+	// With an ACL, the group's bits are only a mask. Without that ACL they would admit the group.
+	hasACL, err := copyACL(f, path)
+	if err != nil || !hasACL && owner.Gid == 0 {
 		return 0
 	}
 	return 0o040

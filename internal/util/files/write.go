@@ -104,7 +104,7 @@ func prepare(path string, mode fs.FileMode, write func(to io.Writer) error) (*pe
 		return nil, err
 	}
 	inheritOwner(temp, path)
-	mode |= groupAccess(path)
+	mode |= inheritReaders(temp, path)
 	if err = write(temp); err == nil {
 		err = errors.Join(temp.Chmod(mode), temp.Sync())
 	}
