@@ -32,20 +32,29 @@ func onlyHint(t *testing.T, line string) string {
 }
 
 func TestRemovalFromTheFileAdvisesOneThing(t *testing.T) {
-	const trust = "[[access]]\naction = 'trust'\nnetworks = ['10.0.0.0/8']\n"
+	const (
+		trust     = "[[access]]\naction = 'trust'\nnetworks = ['10.0.0.0/8']\n"
+		refuse    = "unlisted-names = 'refuse'\n"
+		mosquitto = "[[source]]\ntype = 'mosquitto'\nacl-file = 'acl'\nunlisted-users = "
+	)
 	for _, c := range []struct{ access, entry, settings, hint string }{
 		{hint: "foxmq session remove --user door"},
 		{entry: entryOfDoor, hint: "delete the user's entry"},
 		{access: trust, hint: "foxmq ban add user door"},
 		{access: trust, entry: entryOfDoor, hint: "foxmq ban add user door"},
 		{access: trust + "users = ['office']", hint: "foxmq session remove --user door"},
-		{access: trust, entry: entryOfDoor, settings: "unlisted-names = 'refuse'", hint: "delete the user's entry"},
+		{access: trust, entry: entryOfDoor, settings: refuse, hint: "delete the user's entry"},
+		{access: trust, settings: refuse, hint: "foxmq session remove --user door"},
+		{access: trust, settings: refuse + mosquitto + "'certified'", hint: "foxmq ban add user door"},
+		{access: trust, entry: entryOfDoor, settings: refuse + mosquitto + "'certified'", hint: "foxmq ban add"},
+		{settings: mosquitto + "'all'", hint: "foxmq ban add user door"},
 	} {
 		t.Chdir(t.TempDir())
 		writeTree(t, map[string]string{
 			"foxmq.d/users.toml":       doorAndOffice() + c.access,
 			"foxmq.d/permissions.toml": denyByDefault + c.entry,
 			"foxmq.d/foxmq.toml":       c.settings,
+			"acl":                      "topic read news\n",
 		})
 		_, before := typed(t, "check")
 
@@ -70,12 +79,26 @@ func TestRemovalInASiteAdvisesOneThing(t *testing.T) {
 		"site/common/permissions.toml": denyByDefault + entryOfDoor,
 	})
 
-	for _, command := range []string{"remove", "forget"} {
-		hint := onlyHint(t, "user "+command+" door -f site/common/users.toml")
-		if !strings.HasPrefix(hint, "delete the user's entry") || !strings.Contains(hint, "foxmq deploy site") {
-			t.Errorf("%s: the hint is %s", command, hint)
-		}
+	hint := onlyHint(t, "user remove door -f site/common/users.toml")
+	if !strings.HasPrefix(hint, "delete the user's entry") || !strings.Contains(hint, "foxmq deploy site") {
+		t.Errorf("the hint is %s", hint)
 	}
+
+	// The entry may now be all that limits a device.
+	hint = onlyHint(t, "user forget door -f site/common/users.toml")
+	if strings.Contains(hint, "entry") || !strings.Contains(hint, "foxmq deploy site") {
+		t.Errorf("forget: the hint is %s", hint)
+	}
+}
+
+func TestRemovalSaysThatAnEntryStillListsTheName(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeTree(t, map[string]string{
+		"foxmq.d/users.toml":       doorAndOffice(),
+		"foxmq.d/permissions.toml": denyByDefault + entryOfDoor,
+		"foxmq.d/foxmq.toml":       "unlisted-names = 'refuse'",
+	})
+	expectTyped(t, "user remove door", exit.OK, "only once the user's entry is deleted\n")
 }
 
 func TestListsNameTheRemovedUsersOfTheClusterThatTheyBringBack(t *testing.T) {
@@ -91,16 +114,44 @@ func TestListsNameTheRemovedUsersOfTheClusterThatTheyBringBack(t *testing.T) {
 	}
 }
 
-func TestAListNamesTheRemovedUsersOfTheFileThatItBringsBack(t *testing.T) {
-	t.Chdir(t.TempDir())
-	writeTree(t, map[string]string{"names": "door\nfan\noffice\n", "foxmq.d/permissions.toml": entryOfDoor})
-	if _, said := typed(t, "user add --names-file names"); strings.Contains(said, "removed") {
-		t.Errorf("new users are called removed:\n%s", said)
-	}
+func TestTheAdviceOnARevivedUserRestoresItsCeiling(t *testing.T) {
+	o := startWithMosquittoFiles(t, "")
+	kit.Must(t, os.WriteFile("names", []byte("plug\n"), 0o600))
+	o.run("user", "permit", "--cluster", "*", "all #")
+	o.prints("added 1 users", "user import --cluster passwords")
+	permit := []string{"user", "permit", "--cluster", "plug", "deny publish own/x", "all own/#"}
+	o.run(permit...)
+	o.prints("removed user", "user remove --cluster plug")
+	before := o.prints("all own/#", "user list --cluster --removed")
 
-	for _, command := range []string{"remove door", "remove fan", "forget fan"} {
-		expectTyped(t, "user "+command, exit.OK, "")
+	for _, command := range []string{"user import --cluster passwords", "user add --cluster --names-file names"} {
+		o.prints("  foxmq user permit --cluster plug 'deny publish own/x' 'all own/#' && "+
+			"foxmq user remove --cluster plug\n", command)
+		o.run(permit...)
+		o.prints("removed user", "user remove --cluster plug")
+		o.prints(before, "user list --cluster --removed")
 	}
-	expectTyped(t, "user add --names-file names", exit.OK, "has their entries: \"door\"\n"+
-		"foxmq: warning: removed users are back, and their rules are now those of '*': \"fan\"\n")
+}
+
+func TestAListNamesTheRemovedUsersOfTheFileThatItBringsBack(t *testing.T) {
+	for dataDir, settings := range map[string]string{"foxmq.d/data/2": "", "state": "data-dir = 'state'"} {
+		t.Chdir(t.TempDir())
+		_, hash := users.NewSecret()
+		writeTree(t, map[string]string{
+			"names":                    "door\nfan\noffice\n",
+			"foxmq.d/foxmq.toml":       settings,
+			"foxmq.d/users.toml":       users.Record("first", hash),
+			"foxmq.d/permissions.toml": entryOfDoor,
+		})
+		if _, said := typed(t, "user add --names-file names"); strings.Contains(said, "removed") {
+			t.Errorf("new users are called removed:\n%s", said)
+		}
+
+		for _, command := range []string{"remove door", "remove fan", "forget fan", "remove office"} {
+			expectTyped(t, "user "+command, exit.OK, "")
+		}
+		writeTree(t, map[string]string{dataDir + "/user-rules.json": `{"door": {"removed": true}, "office": {}}`})
+		expectTyped(t, "user add --names-file names", exit.OK, "entries in permissions.toml: \"door\"\n"+
+			"foxmq: warning: removed users are back, and their rules are now those of '*': \"fan\"\n")
+	}
 }

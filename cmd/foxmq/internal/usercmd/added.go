@@ -30,9 +30,6 @@ func warnOfRights(cmd *cobra.Command, path string, added ...users.Credential) {
 	if err != nil {
 		return
 	}
-	if cmd.Flags().Changed("names-file") { // a single name is added on purpose
-		warnOfRevivalsInFile(cmd.ErrOrStderr(), store, added)
-	}
 
 	var denied []string
 	permissions, others := store.Permissions()

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/cmdline"
@@ -20,6 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -151,6 +154,10 @@ func removeFromFile(cmd *cobra.Command, path, user string) error {
 	switch {
 	case left.idleEntry != "":
 		file = withEntryDeleted(file, left.idleEntry)
+		if left.entryAdmits {
+			advice.Warning = `unlisted-names = "refuse" ends logins by certificate or trusted network ` +
+				"only once the user's entry is deleted"
+		}
 	case left.canLogIn:
 		advice.Warning = "the name needs no password here, so only a ban or revocation locks it out"
 		advice.Remedy = banRemedy(user)
@@ -186,8 +193,9 @@ func printIfUnread(out io.Writer, file remote.Advice) {
 
 // leftovers is what the files beside a users.toml still say about a name that it no longer has.
 type leftovers struct {
-	canLogIn bool // a certificate or a trusted network admits the name
-	noUsers  bool // users.toml has no users left
+	canLogIn    bool // the name needs no password, with or without an entry
+	entryAdmits bool // unlisted names are refused, but an entry lists this one
+	noUsers     bool // users.toml has no users left
 
 	// The path of permissions.toml if the name's entry should go: either no login can use it, of which
 	// foxmq check warns, or it is all that admits the name.
@@ -202,11 +210,19 @@ func findLeftovers(path, user string) (left leftovers) {
 	}
 	settings, _ := foxmq.Load(filepath.Dir(path))
 
-	needsNoPassword := settings.TLSUsernameFromCert && (settings.MQTTS || settings.QUIC) || store.TrustsName(user)
-	left.canLogIn = needsNoPassword && settings.UnlistedNames != "refuse"
+	others, _ := sources.Load(settings.SourcesFile, zap.NewNop())
+	defer others.Close()
+
+	// The setting unlisted-names concerns only the names that no source takes.
+	refusesUnlisted := settings.UnlistedNames == "refuse"
+	sourceTakes := others.TakeAllCertified() || slices.Contains(others.MosquittoUsers(), user)
+	isCertified := settings.TLSUsernameFromCert && (settings.MQTTS || settings.QUIC) || store.TrustsName(user)
+	left.canLogIn = isCertified && (sourceTakes || !refusesUnlisted) || others.TakeUnproven(user)
+
 	left.noUsers = store.Users() == 0
 	if entries, _ := store.Permissions(); entries[users.Normal(user)] != nil && !left.canLogIn {
 		left.idleEntry = permissionsBeside(path)
+		left.entryAdmits = refusesUnlisted
 	}
 	return left
 }
@@ -229,9 +245,6 @@ func forgetInFile(cmd *cobra.Command, path, user string) error {
 	}
 
 	fmt.Fprintf(out, "nodes that read %s forget its user %q; a cluster user needs --cluster\n", path, user)
-	if left := findLeftovers(path, user); left.idleEntry != "" {
-		file = withEntryDeleted(file, left.idleEntry)
-	}
 	file.Print(out)
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -253,11 +254,13 @@ func (f *secretFlags) addDevicesToFile(cmd *cobra.Command, path string, truncate
 	if err := f.printSecrets(cmd.OutOrStdout(), rows...); err != nil {
 		return err
 	}
+	wasRemoved := removedOnNodes(filepath.Dir(path))
 	if err := addUsers(path, truncate, added...); err != nil {
 		return hint.With(err, "no user was added; discard the secrets that were printed")
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "wrote %d users to %s\n", len(added), path)
 	warnOfHiding(cmd, path, added...)
+	warnOfRevivalsInFile(cmd.ErrOrStderr(), path, names, wasRemoved)
 	warnOfRights(cmd, path, added...)
 	return nil
 }
