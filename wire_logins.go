@@ -54,7 +54,8 @@ func (i *instance) openRemovedUsers() error {
 		Level:   func() uint64 { return i.node.Node().Level() },
 		Members: func() []int { return i.members.Numbers() },
 		Speakers: func() []int {
-			return slices.DeleteFunc(i.members.Numbers(), func(n int) bool { return !i.node.Trust().IsAdministrator(n) })
+			trust := i.node.Trust()
+			return slices.DeleteFunc(i.members.Numbers(), func(n int) bool { return !trust.IsAdministrator(n) })
 		},
 		Order: func(ctx context.Context, cmd command.Command) ([]effect.Outcome, error) {
 			return i.broker.Order(ctx, fair.Key{}, cmd)

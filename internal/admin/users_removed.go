@@ -47,7 +47,7 @@ func (s *Server) userRemovalRoutes() []route {
 		operation("DELETE /v1/removed-users/{name...}", tokens.Administrator,
 			"Forget the rules of a removed user; logins under its name may gain rights", ordered(s.forgetUser)),
 		operation("DELETE /v1/marks/{node}", tokens.Administrator,
-			"Forget what a former member knew of the users of users.toml; logins may gain rights", ordered(s.dropMarks)),
+			"Forget what a former member knew of users.toml; logins may gain rights", ordered(s.dropMarks)),
 	)
 }
 

@@ -272,7 +272,8 @@ func (c *client) standingOf(g *Grant) (s standing, err error) {
 	}
 
 	if own, ceilings := s.rights, g.Ceilings; ceilings != nil {
-		s.rights = &capped{own: own, Capped: func() (users.Rights, *users.Rules) { return users.Within(own, ceilings()) }}
+		within := func() (users.Rights, *users.Rules) { return users.Within(own, ceilings()) }
+		s.rights = &capped{Capped: within, own: own}
 	}
 	return s, nil
 }

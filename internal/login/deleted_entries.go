@@ -75,7 +75,7 @@ func (l *Logins) compareEntries() {
 	data, _ := json.Marshal(names) // texts cannot fail
 	file := files.File{Path: filepath.Join(l.node.DataDir, entriesFile), Data: data, Mode: 0o600}
 	if err := l.node.Saves.Write(file); err != nil {
-		l.warnOfPermissions("names in the permissions cannot be saved; a deleted entry may go unnoticed", zap.Error(err))
+		l.warnOfPermissions("names of the entries cannot be saved; a deleted entry may go unnoticed", zap.Error(err))
 	}
 }
 

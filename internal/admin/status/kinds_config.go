@@ -65,7 +65,7 @@ var configKinds = []kind{{
 	remedy: "put the right entry into permissions.toml on all nodes",
 	find: func(l *check) {
 		names := l.Configuration.RemovedUsers.Differing
-		l.report(len(names) > 0, "", "all last entries limit these %d removed users: %q", len(names), names[:min(len(names), 5)])
+		l.report(len(names) > 0, "", "all last entries apply to %q (%d in all)", names[:min(len(names), 5)], len(names))
 	},
 }, {
 	name: "removed_users_unsaved", alert: "FoxMQRemovedUsersUnsaved", severity: inspect.Warning,

@@ -219,10 +219,11 @@ func (p *play) check(name string) {
 	for _, n := range p.running() {
 		// Only what the follower alone has seen may differ.
 		own := n.own.Load().byName[name]
-		alone := n == p.nodes[follower] && own != nil && !(own.Shared && n.lookUp(n.own.Load(), name).confirmed)
+		alone := n == p.nodes[follower] && own != nil && (!own.Shared || !n.lookUp(n.own.Load(), name).confirmed)
 		got := n.answer(name)
 		if alone && !within(got, answer) || !alone && (got != answer || n.Limits(name).PublishRate != rate) {
-			p.t.Fatalf("%s: node %d says %q and %v, but node 0 %q and %d", name, n.number, got, n.Limits(name), answer, rate)
+			p.t.Fatalf("%s: node %d says %q and %v, but node 0 %q and %d",
+				name, n.number, got, n.Limits(name), answer, rate)
 		}
 	}
 
@@ -232,7 +233,8 @@ func (p *play) check(name string) {
 	for _, n := range p.nodes[:members] {
 		m, removed := p.ordered[n][name]
 		if removed && (!within(answer, m.halls) || m.rate > 0 && (rate == 0 || rate > m.rate)) {
-			p.t.Fatalf("%s has gained: it has %q and the rate %d, but had %+v at node %d", name, answer, rate, m, n.number)
+			p.t.Fatalf("%s has gained: it has %q and the rate %d, but had %+v at node %d",
+				name, answer, rate, m, n.number)
 		}
 	}
 }
