@@ -183,7 +183,7 @@ func (i *instance) checkData() error {
 
 	_, notesErr := store.ReadNotes(dir)
 	_, _, indexErr := store.ReadBackupIndex(dir)
-	_, marksErr := removed.HasAny(dir)
+	_, marksErr := removed.Names(dir)
 	_, revokedErr := revoked.Open(i.log, i.id.RevokedFiles()...)
 	return errors.Join(notesErr, indexErr, marksErr, revokedErr)
 }

@@ -33,7 +33,7 @@ func (u *Users) lookUp(own *ownMarks, name string) knowledge {
 	if own.files.Has(name) {
 		return k
 	}
-	k.confirmed = len(k.members) > 0 && u.hasCorrect(k.members, isRemoved)
+	k.confirmed = len(k.members) > 0 && u.hasCorrect(k.members, func(m *mark) bool { return m.Removed })
 
 	// A follower cannot pass on an entry that it kept too long, so it would differ from the members for ever.
 	if k.own != nil && (!k.own.Shared || !k.confirmed) {

@@ -70,10 +70,10 @@ func write(dataDir string, all map[string]*mark) error {
 	return files.Write(files.File{Path: path(dataDir), Data: data, Mode: 0o600})
 }
 
-// HasAny reports whether the File of a data directory has a removed user.
-func HasAny(dataDir string) (bool, error) {
+// Names returns the removed users in the File of a data directory, in no particular order.
+func Names(dataDir string) ([]string, error) {
 	stored, err := read(dataDir)
-	return slices.ContainsFunc(slices.Collect(maps.Values(stored)), isRemoved), err
+	return slices.DeleteFunc(slices.Collect(maps.Keys(stored)), func(n string) bool { return !stored[n].Removed }), err
 }
 
 // Copy gives a new data directory the marks of an old one.

@@ -52,8 +52,6 @@ func next(last *mark, name string, files users.Listing) *mark {
 	return &m
 }
 
-func isRemoved(m *mark) bool { return m.Removed }
-
 func (m *mark) decidesLike(other *mark) bool {
 	return m.Limits == other.Limits && m.Entry.Equal(other.Entry) && m.Second.Equal(other.Second)
 }

@@ -207,7 +207,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 // their removal. It warns if the node may lack such rules.
 func restoreMarks(out io.Writer, dataDir string, b *backup.File) {
 	path := filepath.Join(dataDir, removed.File)
-	hasRemoved, err := removed.HasAny(dataDir)
+	known, err := removed.Names(dataDir)
 	if err != nil {
 		output.Warn(out, err.Error()+"; put back an intact, readable copy, or delete it and restore again")
 		return
@@ -217,7 +217,7 @@ func restoreMarks(out io.Writer, dataDir string, b *backup.File) {
 		output.Warn(out, err.Error()+"; ban the users that were removed from users.toml before clients connect")
 		return
 	}
-	if b.HasMarks || hasRemoved {
+	if b.HasMarks || len(known) > 0 {
 		return
 	}
 

@@ -177,7 +177,8 @@ func removeFromFile(cmd *cobra.Command, path, user string) error {
 func uncoveredUser(ctx context.Context, path, user string) (advice remote.Advice) {
 	remote.AskReaderOf(ctx, filepath.Dir(path), func(ctx context.Context, node *apiclient.Client) {
 		if _, err := node.User(ctx, user); err == nil {
-			advice.Warning = "the cluster has a user of this name too, whose password and rules apply from now on"
+			advice.Warning = "the cluster has a user of this name too, whose password and rules apply from now on; " +
+				"a login without a password also has the old rules, until the user is forgotten"
 			advice.Remedy = fmt.Sprintf("if it must go too, run foxmq user remove --cluster %s", output.ShellWord(user))
 		}
 	})

@@ -155,16 +155,9 @@ func removedOnNodes(dir string) map[string]bool {
 
 	names := map[string]bool{}
 	for _, dataDir := range dataDirs {
-		var marks map[string]struct {
-			Removed bool `json:"removed"`
-		}
-		data, _ := os.ReadFile(filepath.Join(dataDir, removed.File))
-		_ = json.Unmarshal(data, &marks) // foxmq check reports a damaged file
-
-		for name, mark := range marks {
-			if mark.Removed {
-				names[name] = true
-			}
+		some, _ := removed.Names(dataDir) // foxmq check reports a damaged file
+		for _, name := range some {
+			names[name] = true
 		}
 	}
 	return names
