@@ -102,11 +102,15 @@ func TestOnlyLargeDeathsAreSpread(t *testing.T) {
 				f.stop()
 			}
 
+			// Each member casts one vote in each gap, and a death needs three. A member that checks just after
+			// a death votes for the next one, so the twelve votes for four deaths may take only two gaps.
 			followers[0].wantDeath()
+			var took time.Duration
 			for _, f := range followers[1:] {
-				if took := w.await("the next death", gap+checkEvery/2, f.dead); took < gap-checkEvery {
-					w.Errorf("%v between deaths", took)
-				}
+				took += w.await("the next death", gap+checkEvery/2, f.dead)
+			}
+			if took < 2*gap-checkEvery {
+				w.Errorf("%v from the first death to the last", took)
 			}
 		})
 	}
