@@ -308,18 +308,24 @@ func TestCertbotsChainIsSent(t *testing.T) {
 	s.run(publish, 0)
 }
 
-// The manual warns of this, and it is why the import sets unlisted-users.
+// The manual warns of this, and it is why the import sets unlisted-users and unlisted-names.
 func TestACLFileDoesNotBindUnlistedCertificates(t *testing.T) {
-	s := newSite(t)
-	trust := s.credentials()
-	s.write("m.conf", "acl_file acl\nlistener P1 127.0.0.1"+mutualTLS)
-	s.run("foxmq import mosquitto m.conf", 0)
-	s.write("empty", "")
-	s.run(`sed -i s/unlisted-users.*/password-file="empty"/ foxmq.d/foxmq.toml`, 0)
-	kit.Must(t, os.Remove(s.dir+"/foxmq.d/permissions.toml"))
-	s.foxmq("")
-	if !s.allows("mqtts://HOST:P1 cert home/safe 1", trust) {
-		t.Error("the client is refused; update docs/reference/user-sources.md")
+	for unlisted, admitted := range map[string]bool{"allow": true, "refuse": false} {
+		t.Run(unlisted, func(t *testing.T) {
+			s := newSite(t)
+			trust := s.credentials()
+			s.write("m.conf", "acl_file acl\nlistener P1 127.0.0.1"+mutualTLS)
+			s.run("foxmq import mosquitto m.conf", 0)
+			s.write("empty", "")
+			s.run(`sed -i s/unlisted-users.*/password-file="empty"/ foxmq.d/foxmq.toml`, 0)
+			s.run("sed -i /^unlisted-names/s/refuse/"+unlisted+"/ foxmq.d/foxmq.toml", 0)
+			kit.Must(t, os.Remove(s.dir+"/foxmq.d/permissions.toml"))
+
+			s.foxmq("")
+			if got := s.allows("mqtts://HOST:P1 cert home/safe 1", trust); got != admitted {
+				t.Errorf("the client may publish: %v; update docs/reference/user-sources.md", got)
+			}
+		})
 	}
 }
 
