@@ -136,7 +136,7 @@ func TestAnOutdatedEntryReachesOpenLoginsAndIsAProblem(t *testing.T) {
 
 func TestDeletingTheEntryOfAnUnlistedNameClosesItsConnection(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Config{Nodes: 1, Flags: []string{"--unlisted-names", "refuse"}, Files: map[string]string{
+	c := cluster.New(t, cluster.Config{Nodes: 1, Flags: []string{"--unlisted-names=refuse"}, Files: map[string]string{
 		"users.toml":       trustDoor["users.toml"],
 		"permissions.toml": "[[permissions.door.topic]]\nfilter = 'vault/#'\n",
 	}})

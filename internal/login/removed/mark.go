@@ -14,7 +14,7 @@ type mark struct {
 	users.Limits
 	Entry   *users.Rules `json:"entry,omitzero"`   // the last entry in permissions.toml; nil: there was none
 	Removed bool         `json:"removed"`          // never left out, so that a removal fits into the member's room
-	Forgets int          `json:"forgets,omitzero"` // how many [[forget]] tables name the user; one more cancels the mark
+	Forgets int          `json:"forgets,omitzero"` // the user's [[forget]] tables; one more cancels the mark
 
 	// Second is another last entry, from the answers of members below level.Marks.
 	Second *users.Rules `json:"missed,omitzero"`

@@ -135,7 +135,7 @@ func (s *site) must(err error) {
 func (s *site) listing(n *node) users.Listing {
 	key := fmt.Sprint(n.accounts, n.entries)
 	if _, known := s.listings[key]; !known {
-		c := users.Config{UsersFile: filepath.Join(n.dir, "users"), PermissionsFile: filepath.Join(n.dir, "permissions")}
+		c := users.Config{UsersFile: filepath.Join(n.dir, "users"), PermissionsFile: filepath.Join(n.dir, "entries")}
 		s.must(os.WriteFile(c.UsersFile, []byte(n.accounts.text()), 0o600))
 		s.must(os.WriteFile(c.PermissionsFile, []byte(n.entries.text()), 0o600))
 		store, err := users.Open(c)
