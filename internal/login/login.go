@@ -17,7 +17,7 @@
 // # Concurrency
 //
 // The package has no goroutine and no lock. A login is decided on its caller's goroutine, and the
-// stores are safe for concurrent use. Whoever opens the stores also calls their Run methods. Connect
+// stores are safe for concurrent use. Whoever opens them calls RunFiles and the other stores' Run. Connect
 // must return before the broker is created; after that, all methods of Logins may be called from any
 // goroutine. Only ruleFiles.Remember keeps state, and the broker calls it from one goroutine.
 package login

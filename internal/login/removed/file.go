@@ -43,21 +43,31 @@ func parse(data []byte) (map[string]*mark, error) {
 	return all, err
 }
 
-// Save writes the own marks to the File, and reports whether that has them. A node that has started
-// without one writes none before it has heard from the members, so that it also waits after a restart.
+// partial is the suffix of an empty file beside the File, which exists until the members have answered.
+const partial = ".partial"
+
+// Save writes the own marks to the File, and reports whether that has them.
 func (u *Users) Save() bool {
 	u.changing.Lock()
 	defer u.changing.Unlock()
 
-	if own := u.own.Load(); own != u.saved && u.informed.Err() != nil {
-		if err := write(u.config.DataDir, own.byName); err != nil {
-			u.config.Log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
-				zap.Error(err), zap.String("hint", "free some disk space before you stop the node; it keeps trying"))
-			return false
-		}
-		u.saved = own
+	var err error
+	informed := u.informed.Err() != nil // first, since the answers are in own by then
+	own := u.own.Load()
+	if !informed && len(own.byName) > 0 {
+		err = files.Write(files.File{Path: path(u.config.DataDir) + partial, Mode: 0o600})
 	}
-	return true
+	if own != u.saved {
+		err = cmp.Or(err, write(u.config.DataDir, own.byName))
+	}
+	if err != nil {
+		u.config.Log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
+			zap.Error(err), zap.String("hint", "free some disk space before you stop the node; it keeps trying"))
+		return false
+	}
+
+	u.saved = own
+	return !informed || files.UnlessMissing(os.Remove(path(u.config.DataDir)+partial)) == nil
 }
 
 // write writes the File, if that differs.

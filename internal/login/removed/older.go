@@ -71,6 +71,7 @@ func (u *Users) askMembers(ctx context.Context) {
 
 	var mu sync.Mutex
 	senders := map[string]int{}
+	heard := map[string]*mark{}
 	tried := map[int]bool{}
 	silent := len(others)
 
@@ -81,8 +82,10 @@ func (u *Users) askMembers(ctx context.Context) {
 
 			// Unless an administrator names a user, more members must do so than may lie.
 			mu.Lock()
-			for name := range theirs {
+			for name, m := range theirs {
 				senders[name]++
+				heard[name] = merge(heard[name], m)
+				theirs[name] = heard[name]
 				if senders[name] <= faulty && !u.speaks(member) {
 					delete(theirs, name)
 				}

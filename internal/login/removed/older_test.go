@@ -155,6 +155,19 @@ func TestANodeThatRestartsBeforeTheAnswersWaitsAgain(t *testing.T) {
 	if !s.firstPage(s.nodes[0]).Wiped {
 		t.Error("the node counts as informed")
 	}
+
+	// It has saved its own marks all the same.
+	s.stop(s.nodes[0])
+	s.retire("other")
+	s.start(s.nodes[0])
+	s.expect("other", "a")
+
+	s.nodes[0].askWith(t.Context(), s.ask)
+	s.settle()
+	s.start(s.nodes[0])
+	if s.firstPage(s.nodes[0]).Wiped {
+		t.Error("the node waits again after the answers")
+	}
 }
 
 func TestASlowMemberDelaysNoOtherAnswer(t *testing.T) {
@@ -189,4 +202,22 @@ func TestOneMemberThatIsNoAdministratorIsNotBelieved(t *testing.T) {
 	if door, stranger := s.nodes[0].answer("door"), s.nodes[0].answer("stranger"); door != "ab" || stranger != halls {
 		t.Errorf("door may use %q, and a stranger %q", door, stranger)
 	}
+}
+
+func TestALiarThatAnswersSecondLiftsNoCeiling(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOldSite(t)
+		s.demoted = map[int]bool{1: true, 2: true, 3: true}
+		s.nodes[0].askWith(t.Context(), func(ctx context.Context, member int, r *Request) (Page, error) {
+			switch member {
+			case 1:
+				return s.ask(ctx, member, r)
+			case 2:
+				return Page{}, nil
+			}
+			time.Sleep(time.Second)
+			return Page{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{"open":true}}`)}}, nil
+		})
+		s.expect("door", "ab")
+	})
 }

@@ -8,13 +8,14 @@
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. Those that logins and the applier call never wait for
-// the disk or the network.
+// Run reviews and submits the marks, and owns the goroutines that ask the members. Any goroutine may
+// call the other methods. Lookups and Marked never wait.
 package removed
 
 import (
 	"context"
 	"maps"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -76,10 +77,10 @@ func Open(c Config, files users.Listing) (*Users, error) {
 
 	u := &Users{config: c, due: pace.NewSignal()}
 	u.informed, u.inform = context.WithCancel(context.Background())
-	if stored != nil {
+	if _, err := os.Stat(path(c.DataDir) + partial); stored != nil && err != nil {
 		u.inform()
 	}
-	context.AfterFunc(u.informed, u.Wake) // Run then saves the marks
+	context.AfterFunc(u.informed, u.Wake) // Run then notes that on disk
 	u.report.Store(&Report{})
 	u.follow(stored, files)
 	u.Save()
