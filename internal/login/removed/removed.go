@@ -57,6 +57,8 @@ type Users struct {
 	due      pace.Signal   // Run has to review the marks
 	report   atomic.Pointer[Report]
 
+	stopOrders atomic.Pointer[context.CancelFunc] // ends the latest review's wait for its orders
+
 	informed context.Context // inform ends it; see Await
 	inform   func()
 }
@@ -92,6 +94,11 @@ func (u *Users) Follow(files users.Listing) {
 	u.changing.Lock()
 	defer u.changing.Unlock()
 	u.follow(u.own.Load().byName, files)
+
+	// The next review must wait neither for a quorum nor for the marks of thousands of present users.
+	if stop := u.stopOrders.Load(); stop != nil {
+		(*stop)()
+	}
 }
 
 // learn merges marks of removed users into the own ones. A shared mark replaces its original.

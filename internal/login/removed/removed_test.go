@@ -1,14 +1,17 @@
 package removed
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/effect"
 )
 
 func TestItDoesNotMatterWhichFileChangesFirst(t *testing.T) {
@@ -286,4 +289,34 @@ func TestAMemberWhoseRoomIsFullCanStillMarkARemoval(t *testing.T) {
 	s.wipe(s.nodes[follower])
 	s.start(s.nodes[follower])
 	s.expect("door", "a")
+}
+
+func TestARemovalIsReportedWhileAnOrderWaitsForAQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		n := s.nodes[0]
+		n.Ask = func(context.Context, int, *Request) (Page, error) { return Page{}, errors.New("no answer") }
+		n.config.Order = func(ctx context.Context, _ command.Command) ([]effect.Outcome, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		s.accounts.rates = map[string]int{"door": 1, "gate": 1}
+		s.copyUsers(n)
+
+		caughtUp := make(chan struct{})
+		close(caughtUp)
+		go n.Run(t.Context(), caughtUp)
+
+		// The first removal meets the order of the present users' marks, the second that of a removal.
+		for _, name := range []string{"door", "gate"} {
+			synctest.Wait()
+			delete(s.accounts.rates, name)
+			s.copyUsers(n)
+
+			synctest.Wait()
+			if got := n.Report().Removed; !slices.Contains(got, name) {
+				t.Errorf("after %s was removed, the report has %v", name, got)
+			}
+		}
+	})
 }

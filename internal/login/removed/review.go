@@ -53,6 +53,10 @@ func (u *Users) Run(ctx context.Context, caughtUp <-chan struct{}) {
 
 // review brings the own marks and those in the replicated state in step, and reports whether they are.
 func (u *Users) review(ctx context.Context) (done bool) {
+	ordering, stop := context.WithCancel(ctx)
+	defer stop()
+	u.stopOrders.Store(&stop)
+
 	began := time.Now()
 	own := u.own.Load()
 	mayMark := u.config.Level() >= level.Marks && u.speaks(u.config.Self())
@@ -94,10 +98,10 @@ func (u *Users) review(ctx context.Context) (done bool) {
 	defer pace.Sleep(ctx, pause)
 
 	// The marks of present users are only a precaution, so they come last.
-	err := u.order(ctx, urgent)
+	err := u.order(ordering, urgent)
 	report.Full = errors.Is(err, errFull)
 	u.publish(report)
-	return err == nil && u.order(ctx, present) == nil && saved
+	return err == nil && u.order(ordering, present) == nil && saved
 }
 
 // changes returns what this member has to change about the marks on a name in the replicated state.
