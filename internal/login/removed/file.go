@@ -46,6 +46,10 @@ func parse(data []byte) (map[string]*mark, error) {
 // partial is the suffix of an empty file beside the File, which exists until the members have answered.
 const partial = ".partial"
 
+func markPartial(dataDir string) error {
+	return files.Write(files.File{Path: path(dataDir) + partial, Mode: 0o600})
+}
+
 // Save writes the own marks to the File, and reports whether that has them.
 func (u *Users) Save() bool {
 	u.changing.Lock()
@@ -55,7 +59,7 @@ func (u *Users) Save() bool {
 	informed := u.informed.Err() != nil // first, since the answers are in own by then
 	own := u.own.Load()
 	if !informed && len(own.byName) > 0 {
-		err = files.Write(files.File{Path: path(u.config.DataDir) + partial, Mode: 0o600})
+		err = markPartial(u.config.DataDir)
 	}
 	if own != u.saved {
 		err = cmp.Or(err, write(u.config.DataDir, own.byName))
@@ -86,10 +90,19 @@ func Names(dataDir string) ([]string, error) {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(stored)), func(n string) bool { return !stored[n].Removed }), err
 }
 
-// Copy gives a new data directory the marks of an old one.
+// Copy gives a new data directory the marks of an old one, and its wait for the members' answers.
 func Copy(from, to string) error {
 	data, err := os.ReadFile(path(from))
-	return cmp.Or(files.UnlessMissing(err), Restore(to, data))
+	if err != nil {
+		return files.UnlessMissing(err)
+	}
+
+	if _, err := os.Stat(path(from) + partial); err == nil {
+		if err := cmp.Or(os.MkdirAll(to, 0o700), markPartial(to)); err != nil {
+			return err
+		}
+	}
+	return Restore(to, data)
 }
 
 // Restore adds the marks of a saved File to those of a data directory. The directory's own come first,

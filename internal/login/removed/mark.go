@@ -95,6 +95,9 @@ func merge(first, second *mark) *mark {
 
 	m := *first
 	m.Limits = m.Within(second.Limits)
+	if second.Entry == nil {
+		m.Entry = nil // so that the rules of all others apply too
+	}
 
 	switch others := slices.DeleteFunc(lastEntries(first, second), m.Entry.Equal); {
 	case len(others) == 1:

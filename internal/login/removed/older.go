@@ -3,6 +3,7 @@ package removed
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -66,7 +67,6 @@ func (u *Users) askMembers(ctx context.Context) {
 	faulty := event.Members(len(u.config.Members())).Faulty()
 	others := slices.DeleteFunc(u.config.Members(), func(n int) bool { return n == u.config.Self() })
 
-	defer u.inform()
 	defer time.AfterFunc(patience, u.inform).Stop()
 
 	var mu sync.Mutex
@@ -79,6 +79,13 @@ func (u *Users) askMembers(ctx context.Context) {
 		retries := pace.Backoff{Min: time.Second, Max: patience}
 		for u.config.Level() < level.Marks || len(u.config.Speakers()) == 0 {
 			theirs, err := u.fetch(ctx, member)
+			if ctx.Err() != nil {
+				return
+			}
+
+			// A cancelled mark would cancel those that it is merged with.
+			files := u.own.Load().files
+			maps.DeleteFunc(theirs, func(name string, m *mark) bool { return m.Forgets < files.Forgets(name) })
 
 			// Unless an administrator names a user, more members must do so than may lie.
 			mu.Lock()
@@ -108,6 +115,10 @@ func (u *Users) askMembers(ctx context.Context) {
 			}
 		}
 	})
+
+	if ctx.Err() == nil { // a stop is no answer
+		u.inform()
+	}
 }
 
 // fetch returns a member's removed users. A liar cannot make it endless, nor fill the memory.

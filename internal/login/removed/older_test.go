@@ -1,11 +1,14 @@
 package removed
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -219,5 +222,61 @@ func TestALiarThatAnswersSecondLiftsNoCeiling(t *testing.T) {
 			return Page{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{"open":true}}`)}}, nil
 		})
 		s.expect("door", "ab")
+	})
+}
+
+func TestALiarThatAnswersFirstLiftsNoCeiling(t *testing.T) {
+	for _, c := range []struct{ truth, lie string }{
+		{`{"entry":{}}`, `{"forgets":-1}`},
+		{`{}`, `{"entry":{"open":true}}`},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newOldSite(t)
+			s.demoted = map[int]bool{3: true}
+			n := s.nodes[0]
+			n.askWith(t.Context(), func(_ context.Context, member int, _ *Request) (Page, error) {
+				if member == 3 {
+					return Page{Users: map[string]json.RawMessage{"gate": []byte(c.lie)}}, nil
+				}
+				time.Sleep(time.Second)
+				return Page{Users: map[string]json.RawMessage{"gate": []byte(c.truth)}}, nil
+			})
+
+			want := cmp.Or(decode(c.truth).Entry, n.own.Load().files.Others())
+			if !slices.ContainsFunc(n.Ceilings("gate"), want.Equal) {
+				t.Errorf("after %s, the ceiling of %s does not apply", c.lie, c.truth)
+			}
+		})
+	}
+}
+
+func TestANodeThatStopsBeforeTheAnswersWaitsAgainAlsoInANewDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOldSite(t)
+		s.add("other", "a")
+		n := s.nodes[0]
+		n.Ask = func(ctx context.Context, _ int, _ *Request) (Page, error) {
+			<-ctx.Done()
+			return Page{}, ctx.Err()
+		}
+
+		running, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		caughtUp := make(chan struct{})
+		close(caughtUp)
+		n.Run(running, caughtUp)
+
+		s.start(n)
+		if !s.firstPage(n).Wiped {
+			t.Error("the stop has counted as an answer")
+		}
+
+		old := n.dir
+		n.dir = filepath.Join(t.TempDir(), "new")
+		s.must(Copy(old, n.dir))
+		s.start(n)
+		if !s.firstPage(n).Wiped {
+			t.Error("the copy counts as complete")
+		}
 	})
 }

@@ -98,6 +98,7 @@ func (u *Users) Follow(files users.Listing) {
 	// The next review must wait neither for a quorum nor for the marks of thousands of present users.
 	if stop := u.stopOrders.Load(); stop != nil {
 		(*stop)()
+		u.Wake() // the stopped review may already have been the next one
 	}
 }
 
