@@ -166,6 +166,7 @@ func (s *storm) blackoutAtSwitch(everybody []*host) {
 type trouble struct {
 	disturb func(s *storm, everybody []*host) // starts faults; nil: none
 	latest  time.Duration                     // how late a newcomer may start
+	slower  time.Duration                     // how much longer thin links may make the handover
 }
 
 // change has the operators change the members, and waits until that is done and the faults
@@ -218,7 +219,7 @@ func (s *storm) change(next *membership.List, w trouble) {
 	s.members.Store(&hosts)
 	<-over
 	for _, h := range old {
-		s.await("removed members have stopped", readyWithin, func() error {
+		s.await("removed members have stopped", readyWithin+w.slower, func() error {
 			if h.leaving.Load() && !h.removed.Load() {
 				return fmt.Errorf("%s runs: %w", h, h.ready())
 			}

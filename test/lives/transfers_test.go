@@ -265,7 +265,8 @@ func (c *thinCluster) replaceTwoByThinNodes(patience time.Duration) {
 		})
 	})
 
-	s.change(s.nextList([]int{2, 3}, newcomers), trouble{})
+	// The removed members stop only when a newcomer has fetched the history too, beside the load.
+	s.change(s.nextList([]int{2, 3}, newcomers), trouble{slower: patience})
 	c.awaitReady()
 	c.t.Logf("ready after %v", time.Since(c.began))
 }
