@@ -23,9 +23,9 @@ func (s *storm) changeMembers() {
 		s.returnToEarlierList()
 	case lot <= 2:
 		// A newcomer that has yet to start would delay the blackout.
-		s.change(s.drawList(), trouble{(*storm).blackoutAtSwitch, 0})
+		s.change(s.drawList(), trouble{disturb: (*storm).blackoutAtSwitch})
 	default:
-		s.change(s.drawList(), trouble{(*storm).faultsAtSwitch, 2 * time.Second})
+		s.change(s.drawList(), trouble{disturb: (*storm).faultsAtSwitch, latest: 2 * time.Second})
 	}
 	s.checkDomains()
 }
