@@ -51,6 +51,17 @@ func (u *Users) lookUp(own *ownMarks, name string) knowledge {
 	return k
 }
 
+// lacksEntry reports whether a mark applies whose user never had an entry.
+func (k knowledge) lacksEntry() bool {
+	return slices.ContainsFunc(k.applying, func(m *mark) bool { return m.Entry == nil })
+}
+
+// differs reports whether the marks that apply disagree on the last entry, or on whether there was one.
+func (k knowledge) differs() bool {
+	count := len(lastEntries(k.applying...))
+	return count > 1 || count == 1 && k.lacksEntry()
+}
+
 func (u *Users) speaks(node int) bool { return slices.Contains(u.config.Speakers(), node) }
 
 // hasCorrect reports whether so many marks match that one is from a correct member that speaks.
@@ -80,7 +91,7 @@ func (u *Users) Ceilings(name string) []*users.Rules {
 		return nil
 	case entry != nil || own.files.Has(name):
 		return []*users.Rules{cmp.Or(entry, own.files.Others())}
-	case slices.ContainsFunc(k.applying, func(m *mark) bool { return m.Entry == nil }):
+	case k.lacksEntry():
 		return append(lastEntries(k.applying...), own.files.Others())
 	}
 	return lastEntries(k.applying...)

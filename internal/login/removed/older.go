@@ -84,11 +84,14 @@ func (u *Users) askMembers(ctx context.Context) {
 			}
 
 			// A cancelled mark would cancel those that it is merged with.
+			mu.Lock()
 			files := u.own.Load().files
-			maps.DeleteFunc(theirs, func(name string, m *mark) bool { return m.Forgets < files.Forgets(name) })
+			cancelled := func(name string, m *mark) bool { return m.Forgets < files.Forgets(name) }
+			maps.DeleteFunc(theirs, cancelled)
+			maps.DeleteFunc(heard, cancelled)
+			maps.DeleteFunc(senders, func(name string, _ int) bool { return heard[name] == nil })
 
 			// Unless an administrator names a user, more members must do so than may lie.
-			mu.Lock()
 			for name, m := range theirs {
 				senders[name]++
 				heard[name] = merge(heard[name], m)

@@ -280,3 +280,51 @@ func TestANodeThatStopsBeforeTheAnswersWaitsAgainAlsoInANewDirectory(t *testing.
 		}
 	})
 }
+
+func TestAForgetBetweenTwoAnswersCancelsOnlyTheFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOldSite(t)
+		n := s.nodes[0]
+		time.AfterFunc(time.Second, func() {
+			s.accounts.forgets["gate"] = 1
+			s.copyUsers(n)
+		})
+
+		n.askWith(t.Context(), func(_ context.Context, member int, _ *Request) (Page, error) {
+			if member == 3 {
+				return Page{Users: map[string]json.RawMessage{"gate": []byte(`{}`)}}, nil
+			}
+			time.Sleep(2 * time.Second)
+			return Page{Users: map[string]json.RawMessage{"gate": []byte(`{"entry":{},"forgets":1}`)}}, nil
+		})
+
+		if got := n.answer("gate"); got != "" {
+			t.Errorf("gate may use %q", got)
+		}
+	})
+}
+
+func TestAnswersThatDifferAreReportedUntilTheEntryIsPutBack(t *testing.T) {
+	const none, closed, open = `{}`, `{"entry":{}}`, `{"entry":{"open":true}}`
+	for _, answers := range [][]string{{none, closed, closed}, {open, closed, none}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newOldSite(t)
+			n := s.nodes[0]
+			n.askWith(t.Context(), func(_ context.Context, member int, _ *Request) (Page, error) {
+				time.Sleep(time.Duration(member) * time.Second)
+				return Page{Users: map[string]json.RawMessage{"gate": []byte(answers[member-1])}}, nil
+			})
+			s.settle()
+			if got := n.Report().Differing; !slices.Equal(got, []string{"gate"}) {
+				t.Errorf("after %s, the differing users are %q", answers, got)
+			}
+
+			s.entries["gate"] = "ab"
+			s.deploy()
+			s.retire("gate")
+			if got := n.answer("gate"); got != "ab" || n.Report().Differing != nil {
+				t.Errorf("after %s and the remedy, gate may use %q: %+v", answers, got, n.Report())
+			}
+		})
+	}
+}

@@ -70,7 +70,7 @@ func (u *Users) review(ctx context.Context) (done bool) {
 		if len(k.applying) > 0 {
 			report.Removed = append(report.Removed, name)
 		}
-		if entry == nil && len(lastEntries(k.applying...)) > 1 {
+		if entry == nil && k.differs() {
 			report.Differing = append(report.Differing, name)
 		}
 
