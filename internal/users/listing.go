@@ -40,6 +40,11 @@ func (l Listing) Limits(name string) Limits { return l.accounts.limits[name] }
 // Forgets returns how many [[forget]] tables name a user.
 func (l Listing) Forgets(name string) int { return l.accounts.forgets[name] }
 
+// ForgetsLike reports whether two versions have the same [[forget]] tables.
+func (l Listing) ForgetsLike(other Listing) bool {
+	return maps.Equal(l.accounts.forgets, other.accounts.forgets)
+}
+
 // Entries returns the names that have an entry in permissions.toml, in no particular order.
 func (l Listing) Entries() iter.Seq[string] { return maps.Keys(l.permissions.users) }
 

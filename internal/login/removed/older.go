@@ -61,6 +61,17 @@ func (u *Users) Page(_ context.Context, r *Request) (Page, error) {
 // patience is how long logins wait for the members' answers. After a start, links return one by one.
 const patience = 10 * time.Second
 
+// keepAsking asks the members, and again after each change of the [[forget]] tables. A new table cancels
+// the answers on its user, although the members may have added and removed that user since.
+func (u *Users) keepAsking(ctx context.Context) {
+	for ctx.Err() == nil {
+		round, stop := context.WithCancel(ctx)
+		u.stopAsking.Store(&stop)
+		u.askMembers(round)
+		<-round.Done()
+	}
+}
+
 // askMembers adds the other members' removed users to the own ones, which can only narrow rights. It
 // returns when all members have answered, or when they can submit marks.
 func (u *Users) askMembers(ctx context.Context) {
@@ -84,14 +95,11 @@ func (u *Users) askMembers(ctx context.Context) {
 			}
 
 			// A cancelled mark would cancel those that it is merged with.
-			mu.Lock()
 			files := u.own.Load().files
-			cancelled := func(name string, m *mark) bool { return m.Forgets < files.Forgets(name) }
-			maps.DeleteFunc(theirs, cancelled)
-			maps.DeleteFunc(heard, cancelled)
-			maps.DeleteFunc(senders, func(name string, _ int) bool { return heard[name] == nil })
+			maps.DeleteFunc(theirs, func(name string, m *mark) bool { return m.Forgets < files.Forgets(name) })
 
 			// Unless an administrator names a user, more members must do so than may lie.
+			mu.Lock()
 			for name, m := range theirs {
 				senders[name]++
 				heard[name] = merge(heard[name], m)

@@ -281,27 +281,30 @@ func TestANodeThatStopsBeforeTheAnswersWaitsAgainAlsoInANewDirectory(t *testing.
 	})
 }
 
-func TestAForgetBetweenTwoAnswersCancelsOnlyTheFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newOldSite(t)
-		n := s.nodes[0]
-		time.AfterFunc(time.Second, func() {
-			s.accounts.forgets["gate"] = 1
-			s.copyUsers(n)
-		})
-
-		n.askWith(t.Context(), func(_ context.Context, member int, _ *Request) (Page, error) {
-			if member == 3 {
-				return Page{Users: map[string]json.RawMessage{"gate": []byte(`{}`)}}, nil
+func TestALateForgetCancelsOnlyTheAnswersFromBeforeIt(t *testing.T) {
+	for _, delay := range []time.Duration{time.Second, time.Minute} { // between the answers, and after them
+		synctest.Test(t, func(t *testing.T) {
+			s := newOldSite(t)
+			n := s.nodes[0]
+			n.Ask = func(_ context.Context, member int, _ *Request) (Page, error) {
+				if member == 3 {
+					return Page{Users: map[string]json.RawMessage{"gate": []byte(`{}`), "door": []byte(`{}`)}}, nil
+				}
+				time.Sleep(2 * time.Second)
+				return Page{Users: map[string]json.RawMessage{"gate": []byte(`{"entry":{},"forgets":1}`)}}, nil
 			}
-			time.Sleep(2 * time.Second)
-			return Page{Users: map[string]json.RawMessage{"gate": []byte(`{"entry":{},"forgets":1}`)}}, nil
-		})
+			go n.keepAsking(t.Context())
 
-		if got := n.answer("gate"); got != "" {
-			t.Errorf("gate may use %q", got)
-		}
-	})
+			time.Sleep(delay)
+			s.accounts.forgets = map[string]int{"gate": 1, "door": 1}
+			s.copyUsers(n)
+			time.Sleep(time.Minute)
+
+			if got := n.answer("gate"); got != "" || n.Ceilings("door") != nil || !n.Await(t.Context()) {
+				t.Errorf("after %v, gate may use %q, and door has the ceilings %v", delay, got, n.Ceilings("door"))
+			}
+		})
+	}
 }
 
 func TestAnswersThatDifferAreReportedUntilTheEntryIsPutBack(t *testing.T) {

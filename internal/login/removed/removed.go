@@ -58,6 +58,7 @@ type Users struct {
 	report   atomic.Pointer[Report]
 
 	stopOrders atomic.Pointer[context.CancelFunc] // ends the latest review's wait for its orders
+	stopAsking atomic.Pointer[context.CancelFunc] // makes keepAsking begin anew
 
 	informed context.Context // inform ends it; see Await
 	inform   func()
@@ -93,7 +94,12 @@ func Open(c Config, files users.Listing) (*Users, error) {
 func (u *Users) Follow(files users.Listing) {
 	u.changing.Lock()
 	defer u.changing.Unlock()
-	u.follow(u.own.Load().byName, files)
+
+	last := u.own.Load()
+	u.follow(last.byName, files)
+	if stop := u.stopAsking.Load(); stop != nil && !files.ForgetsLike(last.files) {
+		(*stop)()
+	}
 
 	// The next review must wait neither for a quorum nor for the marks of thousands of present users.
 	if stop := u.stopOrders.Load(); stop != nil {

@@ -40,7 +40,7 @@ func (u *Users) Run(ctx context.Context, caughtUp <-chan struct{}) {
 	}
 
 	var asking sync.WaitGroup
-	asking.Go(func() { u.askMembers(ctx) })
+	asking.Go(func() { u.keepAsking(ctx) })
 	defer asking.Wait()
 
 	for pace.Await(ctx, u.due) {
