@@ -15,7 +15,7 @@ import (
 )
 
 // Where no member can submit marks, as below level.Marks, a node asks the members for theirs when it
-// starts. Question and answer are those of release 0.6.0.
+// starts, and after a forget. Question and answer are those of release 0.6.0.
 
 // Request asks for the removed users whose names sort after a given one.
 type Request struct {
@@ -64,6 +64,8 @@ const patience = 10 * time.Second
 // keepAsking asks the members, and again after each change of the [[forget]] tables. A new table cancels
 // the answers on its user, although the members may have added and removed that user since.
 func (u *Users) keepAsking(ctx context.Context) {
+	defer time.AfterFunc(patience, u.inform).Stop()
+
 	for ctx.Err() == nil {
 		round, stop := context.WithCancel(ctx)
 		u.stopAsking.Store(&stop)
@@ -77,8 +79,6 @@ func (u *Users) keepAsking(ctx context.Context) {
 func (u *Users) askMembers(ctx context.Context) {
 	faulty := event.Members(len(u.config.Members())).Faulty()
 	others := slices.DeleteFunc(u.config.Members(), func(n int) bool { return n == u.config.Self() })
-
-	defer time.AfterFunc(patience, u.inform).Stop()
 
 	var mu sync.Mutex
 	senders := map[string]int{}

@@ -115,26 +115,31 @@ func TestLoginsGoOnWithoutSilentMembersAndGetTheirAnswersLater(t *testing.T) {
 		s := newOldSite(t)
 		n := s.nodes[0]
 		back := time.Now().Add(time.Hour)
-		ask := func(ctx context.Context, member int, r *Request) (Page, error) {
+		n.Ask = func(ctx context.Context, member int, r *Request) (Page, error) {
 			if time.Now().Before(back) {
 				return Page{}, errors.New("no link")
 			}
 			return s.ask(ctx, member, r)
 		}
 
-		var asking sync.WaitGroup
-		asking.Go(func() { n.askWith(t.Context(), ask) })
-		synctest.Wait()
+		go n.keepAsking(t.Context())
+		time.Sleep(patience - time.Second)
 		if n.informed.Err() != nil {
 			t.Error("logins do not wait")
 		}
 
-		n.Await(t.Context())
+		s.accounts.forgets["gate"] = 1
+		s.copyUsers(n)
+		time.Sleep(2 * time.Second)
+		if n.informed.Err() == nil {
+			t.Error("a forget has made logins wait longer")
+		}
+
 		ceilings := n.Live("door")
 		if got := allowed("door", ceilings()); got != halls {
 			t.Errorf("logins have waited for the answers, and may use %q", got)
 		}
-		asking.Wait()
+		time.Sleep(2 * time.Hour)
 		if got := allowed("door", ceilings()); got != "ab" {
 			t.Errorf("an open login may use %q", got)
 		}
