@@ -1,5 +1,5 @@
 # Any image with the go command will do. It needs no shell.
-ARG GO_IMAGE=golang:1.26
+ARG GO_IMAGE=golang:1.27
 # `make manifest` sets this to the release's number.
 ARG VERSION=0.7.0
 

@@ -124,7 +124,7 @@ fuzz: ## each fuzz target for FUZZTIME
 
 # govulncheck's exit code is 3 if there are vulnerabilities, and another one if it cannot tell.
 vuln: ## known vulnerabilities in what the daemon calls, where their database can be reached
-	@GOBIN='$(CURDIR)/bin' $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.1.4 && bin/govulncheck ./cmd/foxmq; \
+	@GOBIN='$(CURDIR)/bin' $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.11.0 && bin/govulncheck ./cmd/foxmq; \
 	  case $$? in 0) ;; 3) exit 1 ;; *) echo 'vuln: not checked' ;; esac
 
 ##@ Real nodes under faults, drawn from SEED

@@ -30,7 +30,7 @@ services:
     build:
       context: .
       args:
-        GO_IMAGE: ${GO_IMAGE:-golang:1.26}
+        GO_IMAGE: ${GO_IMAGE:-golang:1.27}
         GOPROXY: # only if the variable is set, since the builder's image may have its own
     command: >-
       address-book from-list --if-missing --output-dir /foxmq.d
