@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/quote"
 )
 
 // Settings are the keys of [bridge.kafka] in bridges.toml.
@@ -40,7 +41,8 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	traits.Encrypted = s.Encrypts(s.TLS, s.Brokers...)
 	if traits.Commits {
 		traits.Watches = b.Out
-		traits.Store = fmt.Sprintf("kafka %q %q", slices.Sorted(slices.Values(s.Brokers)), s.TransactionalID)
+		brokers := slices.Sorted(slices.Values(s.Brokers))
+		traits.Store = fmt.Sprintf("kafka %s %s", quote.List(brokers), quote.Text(s.TransactionalID))
 	}
 	if s.TransactionalID != "" {
 		traits.Exclusive = []string{fmt.Sprintf("transactional-id: %q", s.TransactionalID)}

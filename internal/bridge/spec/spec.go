@@ -18,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/util/panics"
+	"github.com/foxmq/foxmq/internal/util/quote"
 )
 
 // Plan is a bridge's configuration, validated and completed with defaults. It does not change, and
@@ -92,9 +93,9 @@ type Mapping struct {
 // bridge returns what the connector needs to know of the table.
 func (p *Plan) bridge() connector.Bridge {
 	b := connector.Bridge{Name: p.Name, Out: len(p.Out)+len(p.Events) > 0}
-	b.Rules = fmt.Sprintf("%q%q", p.Events, p.EventsTo)
+	b.Rules = quote.List(p.Events) + quote.Text(p.EventsTo)
 	for i := range p.Out {
-		b.Rules += fmt.Sprintf("%q%q", p.Out[i].Filter, p.Out[i].To)
+		b.Rules += quote.Text(p.Out[i].Filter) + quote.Text(p.Out[i].To)
 	}
 	for i := range p.In {
 		b.In = append(b.In, connector.From{Name: p.In[i].From, QoS: p.In[i].QoSOf(1)})

@@ -7,13 +7,15 @@ import (
 	"io"
 	"maps"
 	"slices"
+
+	"github.com/foxmq/foxmq/internal/util/quote"
 )
 
 // Digest returns a hash of the users' names and the rights that are in force. It depends neither on
 // passwords, nor on comments or the order of the users.
 func (f *Files) Digest() []byte {
 	h := sha256.New()
-	fmt.Fprintf(h, "%q\n", f.Users())
+	fmt.Fprintln(h, quote.List(f.Users()))
 
 	if a := f.rights.Load(); a != nil {
 		a.anonymous.describe(h, "anonymous")
