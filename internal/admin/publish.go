@@ -73,7 +73,11 @@ func (l *publishList) UnmarshalJSON(text []byte) error {
 }
 
 func (c *conditions) UnmarshalJSON(text []byte) error {
-	return decodeList(text, json.Unmarshal, (*[]string)(c), command.MaxConditions, "conditions")
+	err := decodeList(text, json.Unmarshal, (*[]string)(c), command.MaxConditions, "conditions")
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		wrong.Field = "if" // the outer decoder adds no path to this method's errors
+	}
+	return err
 }
 
 // decodeList counts the elements first, so that a list that is too long is refused before memory is

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -207,8 +209,7 @@ func decodeJSON(text []byte, into any) error {
 	d.UseNumber()
 	err := d.Decode(into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("%s cannot be a JSON %.40s: see /v1/openapi.json",
-			cmp.Or(wrong.Field, "the body"), wrong.Value)
+		return typeError(wrong)
 	}
 	switch {
 	case errors.Is(err, io.EOF):
@@ -220,4 +221,19 @@ func decodeJSON(text []byte, into any) error {
 		return errors.New("trailing data after the JSON value")
 	}
 	return nil
+}
+
+var fieldName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,39}$`)
+
+// typeError says which field has a wrong value. The decoder's path also has positions in lists, and keys
+// of the client's own, which can be any text.
+func typeError(wrong *json.UnmarshalTypeError) error {
+	path := strings.Split(wrong.Field, ".")
+	path = slices.DeleteFunc(path, func(part string) bool { return !fieldName.MatchString(part) })
+	field := cmp.Or(strings.Join(path, "."), "the body")
+
+	if corrupt, ok := errors.AsType[base64.CorruptInputError](wrong.Err); ok {
+		return fmt.Errorf("%.80s: %w", field, corrupt)
+	}
+	return fmt.Errorf("%.80s cannot be a JSON %.40s: see /v1/openapi.json", field, wrong.Value)
 }

@@ -36,3 +36,19 @@ func TestOnlyALargeChunkedBodyWaitsForOtherUploads(t *testing.T) {
 		})
 	}
 }
+
+func TestAWrongValueIsNamedByItsField(t *testing.T) {
+	for body, want := range map[string]string{
+		`7`:                 "the body cannot be a JSON number",
+		`[{},{"topic":7}]`:  "topic cannot be a JSON number",
+		`[{"if":"absent"}]`: "if cannot be a JSON string",
+		`[{"if":[1]}]`:      "if cannot be a JSON number",
+
+		`[{"properties":{"user_properties":{"a\nb":7}}}]`:  "properties.user_properties cannot be a JSON number",
+		`[{"properties":{"correlation_data_base64":"!"}}]`: "properties.correlation_data_base64: illegal base64 data",
+	} {
+		if err := decodeJSON([]byte(body), new(publishList)); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", body, err, want)
+		}
+	}
+}

@@ -227,7 +227,8 @@ func (p *parser) value(path string, into any, want string) error {
 }
 
 func badJSON(path string, err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	// Between two values, the decoder tells an early end from other syntax errors only by its text.
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || err.Error() == "unexpected end of JSON input" {
 		return errorAt(path, "the JSON ends too early")
 	}
 	return errorAt(path, "invalid JSON: "+err.Error())
