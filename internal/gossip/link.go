@@ -14,6 +14,7 @@ import (
 type link struct {
 	t    *Transport
 	conn *quic.Conn
+	lost flow.Losses
 
 	mu    sync.Mutex // taken before peer.mu
 	gauge flow.Gauge // guarded by mu
@@ -40,8 +41,12 @@ func (l *link) stats() flow.Stats {
 		CongestionWindow: s.CongestionWindow,
 		BytesSent:        s.BytesSent,
 		PacketsSent:      s.PacketsSent,
-		BytesLost:        s.BytesLost,
+		BytesLost:        l.bytesLost(),
 	}
+}
+
+func (l *link) bytesLost() uint64 {
+	return l.lost.Total(func() uint64 { return l.conn.ConnectionStats().BytesLost })
 }
 
 // fitBulk returns how many of the wanted bytes of a long answer to write at once.

@@ -135,7 +135,7 @@ func (w Wire) plus(c *connection) Wire {
 	s := c.conn.ConnectionStats()
 	w.In += s.BytesReceived + headers*s.PacketsReceived
 	w.Out += s.BytesSent + headers*s.PacketsSent
-	w.Lost += s.BytesLost
+	w.Lost += c.link.bytesLost()
 	return w
 }
 

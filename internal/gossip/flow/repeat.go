@@ -33,7 +33,7 @@ type Repeater struct {
 	firstPacket    uint64 // where the current sample begins: at a loss, or where repeating began
 	losses         uint64 // in the current sample
 	packetsPerLoss uint64 // in the sample that turned repeating on
-	bytesLost      uint64 // at the last update; QUIC's count of lost packets would include ECN's marks of congestion
+	bytesLost      uint64 // at the last update
 	bytesSent      uint64 // at the last loss that was counted
 
 	began  time.Time // when repeating began
