@@ -99,7 +99,8 @@ func TestHelpFitsTheWidthAndLosesNoWord(t *testing.T) {
 			}
 
 			words := strings.Join(strings.Fields(help), " ")
-			for line := range strings.Lines(cmd.Long + "\n" + cmd.LocalFlags().FlagUsages()) {
+			flags := strings.ReplaceAll(cmd.LocalFlags().FlagUsages(), "[=true|false]", "")
+			for line := range strings.Lines(cmd.Long + "\n" + flags) {
 				if !strings.Contains(words, strings.Join(strings.Fields(line), " ")) {
 					t.Errorf("%s at %d columns lacks: %s", cmd.CommandPath(), width, line)
 				}

@@ -1,3 +1,6 @@
+// On macOS and Windows, SSL_CERT_FILE must not replace the authorities that released versions have trusted.
+//go:debug x509sslcertoverrideplatform=0
+
 // Command foxmq is an MQTT broker that runs as a cluster without a leader.
 //
 // This package only assembles the commands, and its tests type them as a user does. In internal/, the

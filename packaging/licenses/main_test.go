@@ -13,7 +13,7 @@ func writeProgram(t *testing.T) (dir string) {
 	tree := fstest.MapFS{}
 	for name, text := range map[string]string{
 		"go.mod": `module program
-			go 1.26
+			go 1.27
 			require lib.test v1.2.3
 			require bare.test v1.0.0
 			replace lib.test => ./lib

@@ -101,7 +101,7 @@ func flagSections(flags *pflag.FlagSet) string {
 			groups[heading] = pflag.NewFlagSet(heading, pflag.ContinueOnError)
 			groups[heading].SortFlags = false
 		}
-		groups[heading].AddFlag(f)
+		groups[heading].AddFlag(withoutBoolSyntax(f))
 	}
 
 	shared := []string{AdminFlags, ConnectionFlags}
@@ -114,6 +114,18 @@ func flagSections(flags *pflag.FlagSet) string {
 		}
 	}
 	return strings.Join(sections, "\n")
+}
+
+// withoutBoolSyntax returns a flag after whose name pflag does not print "[=true|false]". It would do so only
+// for some of our switches, and leave less room for the descriptions.
+func withoutBoolSyntax(f *pflag.Flag) *pflag.Flag {
+	if f.Value.Type() != "bool" {
+		return f
+	}
+
+	plain := *f
+	plain.Value = struct{ pflag.Value }{f.Value}
+	return &plain
 }
 
 func flagSection(heading string, flags *pflag.FlagSet) string {
