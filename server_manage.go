@@ -115,7 +115,7 @@ type ClientState struct {
 // a longer list may miss or repeat some while clients come and go. It fails beyond 500,000.
 func (s *Server) Clients(ctx context.Context) (all []ClientState, err error) {
 	err = s.manage(ctx, func(ctx context.Context, i *instance) error {
-		q := inspect.ClientQuery{Sort: "clientid", Paging: inspect.Paging{Page: 1, Limit: 10_000, Order: "asc"}}
+		q := inspect.ClientQuery{Sort: "clientid", Page: 1, Limit: 10_000, Order: "asc"}
 		for {
 			if err := q.Check(); err != nil {
 				return err

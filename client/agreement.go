@@ -79,7 +79,7 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 	case err != nil:
 		return Retained{}, c.failed("get", name, err)
 	case len(found) == 0:
-		return Retained{Message: Message{Topic: name}}, nil
+		return Retained{Topic: name}, nil
 	}
 	return found[0], nil
 }

@@ -123,8 +123,7 @@ func TestOnlyABridgeThatStaysBehindSkipsAtItsLimit(t *testing.T) {
 		for range 8 {
 			apply(large)
 			advance(store.Last())
-			time.Sleep(excessGrace/2 + time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(excessGrace/2 + time.Millisecond)
 		}
 		if s := b.state("b"); s.Lost > 0 {
 			t.Fatalf("a bridge that keeps up has skipped %+v", s.Losses)

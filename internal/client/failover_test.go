@@ -103,8 +103,7 @@ func newPair(level string) *pair {
 }
 
 func settle() {
-	time.Sleep(time.Minute)
-	synctest.Wait()
+	synctest.Sleep(time.Minute)
 }
 
 func TestAStandbyLeavesACutOffNode(t *testing.T) {

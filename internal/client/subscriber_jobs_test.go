@@ -98,8 +98,7 @@ func TestAStoppingWorkerAsksOnlyForItsKeptJobs(t *testing.T) {
 			s.StopTakingJobs()
 
 			send(&mqtt.Disconnect{Code: mqtt.ServerShuttingDown})
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			if !slices.Equal(got, want) {
 				t.Errorf("level %s: got %q, want %q", level, got, want)
 			}

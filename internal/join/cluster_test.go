@@ -344,8 +344,7 @@ func (c *cluster) age() {
 // snapshot copies the members' data, and returns a function that starts them from those copies.
 // Members that notice their loss begin an epoch. After a power failure they do not.
 func (c *cluster) snapshot() (restore func(noticed bool)) {
-	time.Sleep(time.Second)
-	synctest.Wait()
+	synctest.Sleep(time.Second)
 	for _, m := range c.members {
 		c.check(os.CopyFS(m.dir+".copy", os.DirFS(m.dir)))
 	}

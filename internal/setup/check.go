@@ -256,7 +256,8 @@ func (s *site) inSite(h *host, dir, text string) string {
 	prefix := dir + string(filepath.Separator)
 	settingsLine := regexp.MustCompile(regexp.QuoteMeta(prefix+config.SettingsFile) + `:\d+`)
 	text = settingsLine.ReplaceAllStringFunc(text, func(place string) string {
-		line, _ := strconv.Atoi(place[strings.LastIndex(place, ":")+1:])
+		_, number, _ := strings.CutLast(place, ":")
+		line, _ := strconv.Atoi(number)
 		return s.settingsLine(h, line)
 	})
 

@@ -68,8 +68,7 @@ func inCluster(t *testing.T, numbers []int, test func(*cluster)) {
 }
 
 func (c *cluster) pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // change changes what the nodes know of the cluster, and lets them notice it.

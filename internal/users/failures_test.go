@@ -77,8 +77,7 @@ func TestSlowedAddressCannotFillTheQueue(t *testing.T) {
 		if got := f.allowance(address(2)); got != maxWaitingPerAddress {
 			t.Errorf("%d of another address may wait", got)
 		}
-		time.Sleep(maxDelay)
-		synctest.Wait()
+		synctest.Sleep(maxDelay)
 		if got := f.allowance(address(1)); got != maxWaitingSlowed || f.held != 0 {
 			t.Errorf("%d may wait when %d answers are held back", got, f.held)
 		}

@@ -19,8 +19,7 @@ func TestHangingUpMakesNoRoomForMoreGuesses(t *testing.T) {
 		if got := f.allowance(address(1)); got != 0 {
 			t.Errorf("%d more guesses may come at once", got)
 		}
-		time.Sleep(maxDelay)
-		synctest.Wait()
+		synctest.Sleep(maxDelay)
 		if got := f.allowance(address(1)); got != maxWaitingSlowed {
 			t.Errorf("%d logins may wait when the delays are over", got)
 		}

@@ -274,8 +274,7 @@ func TestConcurrentEqualLoginsAreCheckedOnce(t *testing.T) {
 			l.queue.free = slots
 			l.queue.grantPermits()
 			l.queue.mu.Unlock()
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 		}
 		if herd("a", maxWaitingPerAddress+100); refused.Load() != 0 {
 			t.Errorf("%d of the herd were refused", refused.Load())

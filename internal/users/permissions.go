@@ -204,7 +204,7 @@ func (l *errorList) add(key string, err error) {
 		l.lines = tomlfile.Lines(l.data)
 	}
 	for l.lines[key] == 0 && strings.Contains(key, ".") {
-		key = key[:strings.LastIndexByte(key, '.')]
+		key, _, _ = strings.CutLast(key, ".")
 	}
 	l.errs = append(l.errs, &tomlfile.Error{File: l.path, Line: l.lines[key], Err: err})
 }

@@ -60,8 +60,7 @@ func (f *fixture) knows(user, password string) bool {
 
 // look lets Run look at the files n times, and returns what it logged.
 func (f *fixture) look(n int) string {
-	time.Sleep(time.Duration(n) * files.PollInterval)
-	synctest.Wait()
+	synctest.Sleep(time.Duration(n) * files.PollInterval)
 	var messages []string
 	for _, e := range f.logs.TakeAll() {
 		messages = append(messages, e.Level.CapitalString()+" "+e.Message)

@@ -43,8 +43,7 @@ func (d *lossDisk) run(t *testing.T, counts ...uint64) *loss.Ledger {
 	go k.Run(ctx)
 	for _, count := range counts {
 		k.Ledger.Add(loss.Drop{Reason: loss.TooLarge, Count: count}, time.Now())
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 	}
 	return k.Ledger
 }

@@ -7,8 +7,8 @@ import (
 )
 
 func agreement(v *visit) (any, error) {
-	claims, claimsErr := get[inspect.ClaimList](v,
+	claims, claimsErr := v.get[inspect.ClaimList](
 		"/v1/claims", append(v.parameters("prefix", "cursor"), "limit", pageRows)...)
-	timers, timersErr := get[inspect.TimerList](v, "/v1/timers", "cursor", v.Query.Get("timers"), "limit", pageRows)
+	timers, timersErr := v.get[inspect.TimerList]("/v1/timers", "cursor", v.Query.Get("timers"), "limit", pageRows)
 	return map[string]any{"Claims": claims, "Timers": timers}, cmp.Or(claimsErr, timersErr)
 }

@@ -86,7 +86,7 @@ func (v *visit) call(method, target string, body, into any) error {
 	return json.Unmarshal(a.body.Bytes(), into)
 }
 
-func get[T any](v *visit, path string, pairs ...any) (T, error) {
+func (v *visit) get[T any](path string, pairs ...any) (T, error) {
 	var result T
 	err := v.call(http.MethodGet, link(path, pairs...), nil, &result)
 	return result, err

@@ -7,10 +7,10 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 )
 
-func bridges(v *visit) (any, error) { return get[bridge.Overview](v, "/v1/bridges") }
+func bridges(v *visit) (any, error) { return v.get[bridge.Overview]("/v1/bridges") }
 
 func refused(v *visit) (any, error) {
-	return get[bridge.Refusals](v, "/v1/bridges/refused", append(v.parameters("name", "cursor"), "limit", pageRows)...)
+	return v.get[bridge.Refusals]("/v1/bridges/refused", append(v.parameters("name", "cursor"), "limit", pageRows)...)
 }
 
 // changeRefused calls an API route for messages that a bridge's remote system has refused: for the

@@ -11,16 +11,16 @@ import (
 
 // list fetches a page of a list from the API, and passes on the named filters from the
 // browser's query.
-func list[Row any](v *visit, path string, filters ...string) (any, error) {
+func (v *visit) list[Row any](path string, filters ...string) (any, error) {
 	if v.pageNumber() > 1 {
 		v.Every = noRefresh // later pages cost more
 	}
-	return get[inspect.List[Row]](v, path,
+	return v.get[inspect.List[Row]](path,
 		append(v.parameters(filters...), "page", v.pageNumber(), "limit", pageRows)...)
 }
 
 // paginate returns the current page of a list that the API returns whole.
-func paginate[Row any](v *visit, all []Row, rows int) inspect.List[Row] {
+func (v *visit) paginate[Row any](all []Row, rows int) inspect.List[Row] {
 	n := v.pageNumber()
 	return inspect.List[Row]{
 		Data: all[min((n-1)*rows, len(all)):min(n*rows, len(all))],
@@ -29,16 +29,16 @@ func paginate[Row any](v *visit, all []Row, rows int) inspect.List[Row] {
 }
 
 func clients(v *visit) (any, error) {
-	return list[inspect.Client](v, "/v1/clients", "like_clientid", "like_username",
+	return v.list[inspect.Client]("/v1/clients", "like_clientid", "like_username",
 		"ip_address", "node", "conn_state", "sort", "order")
 }
 
 func subscriptions(v *visit) (any, error) {
-	return list[inspect.Subscription](v, "/v1/subscriptions", "match_topic", "topic", "clientid", "node")
+	return v.list[inspect.Subscription]("/v1/subscriptions", "match_topic", "topic", "clientid", "node")
 }
 
 func client(v *visit) (any, error) {
-	return get[inspect.ClientDetail](v, v.path("/v1/clients/$id"), "payload_limit", shortText)
+	return v.get[inspect.ClientDetail](v.path("/v1/clients/$id"), "payload_limit", shortText)
 }
 
 func disconnect(v *visit) (next, outcome string, err error) {
@@ -52,11 +52,11 @@ func disconnect(v *visit) (next, outcome string, err error) {
 }
 
 func bans(v *visit) (any, error) {
-	all, err := get[admin.BanList](v, "/v1/bans")
+	all, err := v.get[admin.BanList]("/v1/bans")
 	found := slices.DeleteFunc(all.Bans, func(b admin.Ban) bool {
 		return !strings.Contains(b.Value, v.Query.Get("like"))
 	})
-	return paginate(v, found, pageRows), err
+	return v.paginate(found, pageRows), err
 }
 
 func addBan(v *visit) (next, outcome string, err error) {

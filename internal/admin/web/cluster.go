@@ -71,15 +71,15 @@ func (m meter) Tone() string {
 	return "c1"
 }
 
-func members(v *visit) (any, error) { return get[admin.MemberList](v, "/v1/members") }
+func members(v *visit) (any, error) { return v.get[admin.MemberList]("/v1/members") }
 
 func membersPage(v *visit) (any, error) {
-	list, err := get[admin.MemberList](v, "/v1/members")
+	list, err := v.get[admin.MemberList]("/v1/members")
 
 	// A node that is still reading its disk knows no rules, but can show its links.
-	trust, _ := get[*admin.Trust](v, "/v1/trust")
+	trust, _ := v.get[*admin.Trust]("/v1/trust")
 
-	reports, _ := get[inspect.Nodes](v, "/v1/nodes")
+	reports, _ := v.get[inspect.Nodes]("/v1/nodes")
 	fetching := slices.DeleteFunc(reports.Data, func(n inspect.Node) bool { return n.History.StillFetches() == "" })
 	return struct {
 		admin.MemberList
@@ -89,11 +89,11 @@ func membersPage(v *visit) (any, error) {
 }
 
 func askCluster(v *visit) (*cluster, error) {
-	list, err := get[admin.MemberList](v, "/v1/members")
+	list, err := v.get[admin.MemberList]("/v1/members")
 	if err != nil {
 		return nil, err
 	}
-	answers, err := get[inspect.Nodes](v, "/v1/nodes")
+	answers, err := v.get[inspect.Nodes]("/v1/nodes")
 	if v.OnFollower { // it has only its own report
 		list.Members = container.Map(answers.Data, func(n inspect.Node) admin.Member {
 			return admin.Member{Node: n.Node, Self: true, Connected: true}
@@ -151,10 +151,10 @@ func (c *cluster) Fullest() (fullest []meter) {
 }
 
 func history(v *visit) (any, error) {
-	kept, err := get[admin.Kept](v, "/v1/stream")
+	kept, err := v.get[admin.Kept]("/v1/stream")
 	if err != nil {
 		return nil, err
 	}
 	c, err := askCluster(v)
-	return map[string]any{"Keep": kept.Keep, "Ranges": paginate(v, kept.Ranges, pageRows), "Cluster": c}, err
+	return map[string]any{"Keep": kept.Keep, "Ranges": v.paginate(kept.Ranges, pageRows), "Cluster": c}, err
 }

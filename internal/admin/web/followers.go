@@ -27,22 +27,22 @@ func sumFollowers(list admin.FollowerList) followerTotals {
 }
 
 func followers(v *visit) (any, error) {
-	list, err := get[admin.FollowerList](v, "/v1/followers")
+	list, err := v.get[admin.FollowerList]("/v1/followers")
 	if err != nil {
 		return nil, err
 	}
 
-	invited, err := get[admin.InvitationList](v, "/v1/invitations")
+	invited, err := v.get[admin.InvitationList]("/v1/invitations")
 	slices.Reverse(invited.Invitations)
 	return map[string]any{
 		"Totals":      sumFollowers(list),
-		"List":        paginate(v, list.Followers, pageRows),
+		"List":        v.paginate(list.Followers, pageRows),
 		"Invitations": invited.Invitations,
 	}, err
 }
 
 func oneFollower(v *visit) (any, error) {
-	report, err := get[inspect.Node](v, v.path("/v1/followers/$node"))
+	report, err := v.get[inspect.Node](v.path("/v1/followers/$node"))
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func oneFollower(v *visit) (any, error) {
 	}
 	shown.node = node{Member: admin.Member{Node: report.Node}, Says: &report, Meters: meters(&report, false)}
 
-	list, err := get[admin.FollowerList](v, "/v1/followers")
+	list, err := v.get[admin.FollowerList]("/v1/followers")
 	for _, f := range list.Followers {
 		if f.Number == report.Node {
 			shown.Listed = f

@@ -3,7 +3,7 @@ package web
 import "github.com/foxmq/foxmq/internal/admin/inspect"
 
 func limits(v *visit) (any, error) {
-	list, err := get[inspect.LimitList](v, "/v1/limits")
+	list, err := v.get[inspect.LimitList]("/v1/limits")
 	return limitsView{list}, err
 }
 

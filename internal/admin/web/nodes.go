@@ -13,14 +13,14 @@ func nodes(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	draining, err := get[admin.Drain](v, "/v1/drain")
+	draining, err := v.get[admin.Drain]("/v1/drain")
 	if err != nil {
 		return nil, err
 	}
 
 	var last drain.Rebalance
 	if !v.OnFollower {
-		last, err = get[drain.Rebalance](v, "/v1/rebalance")
+		last, err = v.get[drain.Rebalance]("/v1/rebalance")
 	}
 	return map[string]any{"Cluster": c, "Drain": draining, "Rebalance": last}, err
 }

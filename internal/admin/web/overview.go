@@ -20,8 +20,8 @@ func overview(v *visit) (any, error) {
 		all   errgroup.Group // in parallel, since each request may wait for a node that hangs
 	)
 	all.Go(func() (err error) { c, err = askCluster(v); return err })
-	all.Go(func() (err error) { past, err = get[inspect.History](v, "/v1/history"); return err })
-	all.Go(func() (err error) { wrong, err = get[inspect.Problems](v, "/v1/problems"); return err })
+	all.Go(func() (err error) { past, err = v.get[inspect.History]("/v1/history"); return err })
+	all.Go(func() (err error) { wrong, err = v.get[inspect.Problems]("/v1/problems"); return err })
 	if err := all.Wait(); err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ type permissionsPage struct {
 }
 
 func readPermissions(v *visit) (*permissionsPage, error) {
-	u, err := get[admin.User](v, v.path("/v1/users/$name"))
+	u, err := v.get[admin.User](v.path("/v1/users/$name"))
 	if err != nil {
 		return &permissionsPage{}, err
 	}
@@ -38,7 +38,7 @@ func readPermissions(v *visit) (*permissionsPage, error) {
 		stored.Source = commonRules
 	}
 
-	everyone, err := get[admin.User](v, "/v1/users/*")
+	everyone, err := v.get[admin.User]("/v1/users/*")
 	return &permissionsPage{User: u, Stored: stored, Typed: stored, Common: formatRules(rulesOf(&everyone))}, err
 }
 

@@ -36,11 +36,11 @@ func room(q admin.Queue) meter {
 }
 
 func queues(v *visit) (any, error) {
-	all, err := get[admin.QueueList](v, "/v1/queues")
+	all, err := v.get[admin.QueueList]("/v1/queues")
 	found := slices.DeleteFunc(all.Queues, func(q admin.Queue) bool {
 		return !strings.Contains(q.Name, v.Query.Get("like"))
 	})
-	return paginate(v, found, pageRows), err
+	return v.paginate(found, pageRows), err
 }
 
 // queueSettings reads the settings from a form. An empty field keeps the current value.
@@ -71,7 +71,7 @@ func setQueue(v *visit) (next, outcome string, err error) {
 
 	name := v.r.PostForm.Get("name")
 	path := "/v1/queues/" + segment(name)
-	before, _ := get[admin.Queue](v, path) // zero if the queue is new
+	before, _ := v.get[admin.Queue](path) // zero if the queue is new
 
 	outcome = "Saved the queue " + short(name) + "."
 	for _, warning := range settings.Warnings(before.QueueSettings) {

@@ -35,7 +35,7 @@ func tree(v *visit, prefix string) (top *level, err error) {
 	cursor := v.Query.Get("from")
 	for range treeLevels {
 		top = &level{Prefix: prefix, Open: top}
-		top.Scroll, err = get[inspect.Scroll[inspect.Branch]](v, "/v1/topics", "prefix", prefix,
+		top.Scroll, err = v.get[inspect.Scroll[inspect.Branch]]("/v1/topics", "prefix", prefix,
 			"cursor", cursor, "limit", pageRows, "payload_limit", 0)
 		if top.Open != nil {
 			// The expanded branch may be missing from this page of the list.
@@ -67,13 +67,13 @@ func retained(v *visit) (_ any, err error) {
 	}
 
 	// Most prefixes have no message.
-	shown.Own, _ = get[*inspect.Message](v, "/v1/retained/"+segment(strings.TrimSuffix(at, "/")))
+	shown.Own, _ = v.get[*inspect.Message]("/v1/retained/"+segment(strings.TrimSuffix(at, "/")))
 	if shown.Own != nil {
 		shown.Own.Truncated = shown.Own.Size > longText
 	}
 	shown.Filter = cmp.Or(v.Query.Get("filter"), at+"#")
 	if topic.ValidFilter(at + "#") { // a topic can have more levels than a filter
-		shown.List, err = get[inspect.Scroll[inspect.Message]](v, "/v1/retained",
+		shown.List, err = v.get[inspect.Scroll[inspect.Message]]("/v1/retained",
 			"filter", shown.Filter, "cursor", v.Query.Get("cursor"), "limit", pageRows, "payload_limit", shortText)
 	}
 	shown.List.Data = slices.DeleteFunc(shown.List.Data, func(m inspect.Message) bool { return m.Topic+"/" == at })

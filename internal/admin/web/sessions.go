@@ -22,7 +22,7 @@ type sessionsPage struct {
 
 func persistentSessions(v *visit) (_ any, err error) {
 	var p sessionsPage
-	p.List, err = list[inspect.Session](v, "/v1/sessions", slices.Concat(sessionFilters, []string{"sort", "order"})...)
+	p.List, err = v.list[inspect.Session]("/v1/sessions", slices.Concat(sessionFilters, []string{"sort", "order"})...)
 	if err != nil || !v.Query.Has("dry_run") || !v.MayChange() {
 		return p, err
 	}

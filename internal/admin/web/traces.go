@@ -10,18 +10,18 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-func traces(v *visit) (any, error) { return get[trace.List](v, "/v1/traces") }
+func traces(v *visit) (any, error) { return v.get[trace.List]("/v1/traces") }
 
 func oneTrace(v *visit) (any, error) {
 	const rows = 10
-	log, err := get[trace.Log](v, v.path("/v1/traces/$name"))
+	log, err := v.get[trace.Log](v.path("/v1/traces/$name"))
 	if err != nil {
 		return nil, err
 	}
 	if v.Query.Has("slowest") {
 		slices.SortStableFunc(log.Messages, func(a, b trace.Message) int { return cmp.Compare(lasted(b), lasted(a)) })
 	}
-	list := paginate(v, log.Messages, rows)
+	list := v.paginate(log.Messages, rows)
 	var chosen *waterfall
 	i := slices.IndexFunc(log.Messages, func(m trace.Message) bool { return m.ID == v.Query.Get("message") })
 	if i >= 0 {

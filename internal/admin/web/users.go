@@ -30,7 +30,7 @@ func users(v *visit) (any, error) {
 		path = "/v1/removed-users"
 	}
 
-	list, err := get[admin.UserList](v, path, "after", v.Query.Get("after"))
+	list, err := v.get[admin.UserList](path, "after", v.Query.Get("after"))
 	for _, u := range list.Users[:min(len(list.Users), pageRows)] {
 		rules := rulesOf(&u)
 		n := min(len(rules), shownRules)
@@ -55,7 +55,7 @@ func removeUser(v *visit) (next, outcome string, err error) {
 
 	name := v.Query.Get("name")
 	outcome = "Removed the user " + short(name) + "."
-	removed, notKept := get[admin.User](v, v.path("/v1/removed-users/$name"))
+	removed, notKept := v.get[admin.User](v.path("/v1/removed-users/$name"))
 	if warnings := admin.RemovalWarnings(name, notKept == nil); warnings != nil {
 		outcome += " " + strings.Join(container.Map(warnings, sentence), " ")
 	}
@@ -63,7 +63,7 @@ func removeUser(v *visit) (next, outcome string, err error) {
 		outcome += " Warning: " + warning + "."
 	}
 
-	left, err := get[admin.TimerCount](v, v.path("/v1/timers/users/$name"))
+	left, err := v.get[admin.TimerCount](v.path("/v1/timers/users/$name"))
 	switch {
 	case err != nil:
 		outcome += " " + sentence("cannot tell whether it has timers: "+err.Error())
@@ -103,7 +103,7 @@ type holding struct {
 }
 
 func quotas(v *visit) (any, error) {
-	list, err := get[admin.AccountList](v, "/v1/quotas", "user", v.Query.Get("user"))
+	list, err := v.get[admin.AccountList]("/v1/quotas", "user", v.Query.Get("user"))
 	return struct {
 		admin.AccountList
 		Rows, NodeRows []account
@@ -150,7 +150,7 @@ func setQuota(v *visit) (next, outcome string, err error) {
 	err = v.call(http.MethodPut, "/v1/quotas", change, nil)
 	outcome = "Saved the quota."
 	if err == nil && change.AtLimit == "history" {
-		if retention, err := get[inspect.Retention](v, "/v1/retention"); err == nil {
+		if retention, err := v.get[inspect.Retention]("/v1/retention"); err == nil {
 			outcome += " " + retention.Summary()
 		}
 	}

@@ -95,7 +95,7 @@ func lineOf(data []byte, bridge int, err error) int {
 	key, _, _ := strings.Cut(err.Error(), ":")
 	lines, path := tomlfile.Lines(data), fmt.Sprintf("bridge[%d].%s", bridge, key)
 	for lines[path] == 0 && strings.Contains(path, ".") {
-		path = path[:strings.LastIndexByte(path, '.')]
+		path, _, _ = strings.CutLast(path, ".")
 	}
 	return lines[path]
 }

@@ -139,8 +139,7 @@ func TestASlowNameServerStillTellsOfANewAddress(t *testing.T) {
 			if tried := round(t, r); tried[0] != want {
 				t.Errorf("tries %v, want %s", tried, want)
 			}
-			time.Sleep(2 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(2 * time.Second)
 		}
 	})
 }

@@ -68,8 +68,7 @@ func TestFollowerWithdrawsWhileItLacksMemory(t *testing.T) {
 			node.mu.Lock()
 			node.noMemory = step.lacks
 			node.mu.Unlock()
-			time.Sleep(shortagePatience)
-			synctest.Wait()
+			synctest.Sleep(shortagePatience)
 			node.change(func() {
 				if got := node.verdict.Withdrawn(); got != step.reason {
 					t.Errorf("step %d: withdrawn for %q", i, got)

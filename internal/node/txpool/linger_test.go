@@ -40,8 +40,7 @@ func TestMessagesLingerTogether(t *testing.T) {
 			t.Fatal("messages are due before their time")
 		}
 
-		time.Sleep(time.Nanosecond)
-		synctest.Wait()
+		synctest.Sleep(time.Nanosecond)
 		if wakes.Load() != 1 || !p.News() {
 			t.Error("the end of the wait is not announced")
 		}
@@ -123,8 +122,7 @@ func TestHurryEndsTheWait(t *testing.T) {
 
 func TestAStaleEventIsReplacedWhileOthersLinger(t *testing.T) {
 	lingering(t, func(t *testing.T, p *Pool, _ *atomic.Int32) {
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		pull(t, p, 1<<20)
 		mustSubmit(t, p, 3)
 

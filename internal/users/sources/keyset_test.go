@@ -117,8 +117,7 @@ func expectLogin(t *testing.T, s *Sources, k signingKey, want string) {
 
 // advance moves the bubble's clock, and lets the requests run that are due.
 func advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func TestKnownKeysWorkForADayWhileTheirServerFails(t *testing.T) {

@@ -72,8 +72,7 @@ func (s *site) write(name, text string) {
 
 // look lets the files be looked at, and returns what was logged, and how many changes were told.
 func (s *site) look() (log string, changes int) {
-	time.Sleep(2 * files.PollInterval)
-	synctest.Wait()
+	synctest.Sleep(2 * files.PollInterval)
 	for _, e := range s.logs.TakeAll() {
 		log += e.Message
 		for _, key := range []string{"error", "settings"} {
