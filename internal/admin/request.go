@@ -225,10 +225,10 @@ func decodeJSON(text []byte, into any) error {
 
 var fieldName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,39}$`)
 
-// typeError says which field has a wrong value. The decoder's path also has positions in lists, and keys
-// of the client's own, which can be any text.
+// typeError says which field has a wrong value. The decoder's path is in the client's spelling, and also
+// has positions in lists and keys of maps. Only what looks like a field's name is repeated.
 func typeError(wrong *json.UnmarshalTypeError) error {
-	path := strings.Split(wrong.Field, ".")
+	path := strings.Split(strings.ToLower(wrong.Field), ".")
 	path = slices.DeleteFunc(path, func(part string) bool { return !fieldName.MatchString(part) })
 	field := cmp.Or(strings.Join(path, "."), "the body")
 

@@ -41,6 +41,7 @@ func TestAWrongValueIsNamedByItsField(t *testing.T) {
 	for body, want := range map[string]string{
 		`7`:                 "the body cannot be a JSON number",
 		`[{},{"topic":7}]`:  "topic cannot be a JSON number",
+		`[{"QoS":"1"}]`:     "qos cannot be a JSON string",
 		`[{"if":"absent"}]`: "if cannot be a JSON string",
 		`[{"if":[1]}]`:      "if cannot be a JSON number",
 

@@ -14,7 +14,7 @@ func erasePayload(v *visit) (next, outcome string, err error) {
 	}
 
 	outcome = "Erased the payload at " + short(place) + "."
-	left, err := v.get[inspect.CopyList](path+"/copies")
+	left, err := v.get[inspect.CopyList](path + "/copies")
 	if err != nil {
 		outcome += " " + sentence("cannot tell whether copies remain: "+err.Error())
 	}

@@ -67,7 +67,7 @@ func retained(v *visit) (_ any, err error) {
 	}
 
 	// Most prefixes have no message.
-	shown.Own, _ = v.get[*inspect.Message]("/v1/retained/"+segment(strings.TrimSuffix(at, "/")))
+	shown.Own, _ = v.get[*inspect.Message]("/v1/retained/" + segment(strings.TrimSuffix(at, "/")))
 	if shown.Own != nil {
 		shown.Own.Truncated = shown.Own.Size > longText
 	}

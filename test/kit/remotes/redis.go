@@ -64,8 +64,7 @@ func (s *RedisServer) Read() []Got {
 	defer s.mu.Unlock()
 	ctx := s.t.Context()
 	streams := s.Client.ScanType(ctx, 0, "*", 1000, "stream").Iterator()
-	for streams.Next(ctx) {
-		name := streams.Val()
+	for name := range streams.Vals(ctx) {
 		entries, err := s.Client.XRange(ctx, name, "("+cmp.Or(s.last[name], "0-0"), "+").Result()
 		kit.Must(s.t, err)
 		for _, e := range entries {
