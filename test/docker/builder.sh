@@ -31,6 +31,9 @@ toolchain() {
 sources() {
   list -f '{{with .Module}}{{if not .Main}}{{.Dir}}{{end}}{{end}}'
 
+  # Go also looks for the package of the roots in this module, whose path begins alike.
+  go list -C packaging -m -f '{{.Dir}}' golang.org/x/crypto
+
   # Only files: a directory can be named after a host that ends in .info.
   find "$modules/cache/download" -type f \( -name '*.mod' -o -name '*.info' -o -name '*.ziphash' \)
 }
