@@ -1,5 +1,7 @@
-// On macOS and Windows, SSL_CERT_FILE must not replace the authorities that released versions have trusted.
+// TLS works as in released versions: SSL_CERT_FILE does not replace the authorities of macOS and Windows,
+// and X25519 comes before the slower P-384.
 //go:debug x509sslcertoverrideplatform=0
+//go:debug tlsdemote256ecc=0
 
 // Command foxmq is an MQTT broker that runs as a cluster without a leader.
 //

@@ -130,6 +130,19 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("no%sin\n%s", name, body)
 		}
 	}
+
+	request, _ := http.NewRequest(http.MethodGet, base+"/metrics", nil)
+	request.Header.Set("Accept", "text/plain;version=1.0.0,text/plain;version=0.0.4;q=0.5")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	io.Copy(io.Discard, response.Body)
+	response.Body.Close()
+	if format := response.Header.Get("Content-Type"); !strings.Contains(format, "version=0.0.4") {
+		t.Errorf("a scraper that prefers a later format gets %s", format)
+	}
+
 	http.DefaultClient.CloseIdleConnections() // of testutil
 	if err := stop(); err != nil {
 		t.Error(err)

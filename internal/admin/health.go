@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/prometheus/common/expfmt"
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
@@ -99,6 +100,12 @@ func (s *Server) metricsRoutes() []route {
 		ErrorHandling:       promhttp.ContinueOnError,
 		MaxRequestsInFlight: maxScrapes,
 		DisableCompression:  true,
+
+		// The library's default gains formats over time, which would change the answers to existing scrapers.
+		AcceptedFormats: []expfmt.Format{
+			expfmt.NewFormat(expfmt.TypeProtoDelim), expfmt.NewFormat(expfmt.TypeProtoText),
+			expfmt.NewFormat(expfmt.TypeProtoCompact), expfmt.NewFormat(expfmt.TypeTextPlain),
+		},
 	})
 	return []route{raw("GET /metrics", tokens.Viewer, "This node's metrics for Prometheus", textMedia,
 		func(w http.ResponseWriter, r *http.Request, _ *none) error { h.ServeHTTP(w, r); return nil })}
