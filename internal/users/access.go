@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/util/quote"
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // accessRule is an [[access]] table of users.toml. A list that is left out matches every client.
@@ -84,7 +84,7 @@ func (s *Store) TrustsName(user string) bool {
 // same bytes.
 func (s *Store) AccessRules() (text []byte) {
 	for _, r := range s.accounts.Load().access {
-		text = fmt.Appendf(text, "%s %v %s %s\n", r.Action, r.prefixes, quote.List(r.Users), quote.List(r.Clients))
+		text = fmt.Appendf(text, "%s %v %s %s\n", r.Action, r.prefixes, unicode15.QuoteList(r.Users), unicode15.QuoteList(r.Clients))
 	}
 	return text
 }

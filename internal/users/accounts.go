@@ -11,11 +11,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // accountsFile is the form of users.toml.
@@ -197,7 +196,7 @@ func (k limitKeys) limits() (limits Limits, key string, err error) {
 
 // Normal returns a name in Unicode normal form NFC. A letter such as "ü" can be encoded in two
 // ways, which look the same.
-func Normal(name string) string { return norm.NFC.String(name) }
+func Normal(name string) string { return unicode15.NFC(name) }
 
 // Same reports whether two names are spellings of one name.
 func Same(a, b string) bool { return a == b || Normal(a) == Normal(b) }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/util/quote"
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // Settings are the keys of [bridge.kafka] in bridges.toml.
@@ -42,7 +42,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	if traits.Commits {
 		traits.Watches = b.Out
 		brokers := slices.Sorted(slices.Values(s.Brokers))
-		traits.Store = fmt.Sprintf("kafka %s %s", quote.List(brokers), quote.Text(s.TransactionalID))
+		traits.Store = fmt.Sprintf("kafka %s %s", unicode15.QuoteList(brokers), unicode15.Quote(s.TransactionalID))
 	}
 	if s.TransactionalID != "" {
 		traits.Exclusive = []string{fmt.Sprintf("transactional-id: %q", s.TransactionalID)}

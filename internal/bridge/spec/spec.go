@@ -18,7 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/util/panics"
-	"github.com/foxmq/foxmq/internal/util/quote"
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // Plan is a bridge's configuration, validated and completed with defaults. It does not change, and
@@ -93,9 +93,9 @@ type Mapping struct {
 // bridge returns what the connector needs to know of the table.
 func (p *Plan) bridge() connector.Bridge {
 	b := connector.Bridge{Name: p.Name, Out: len(p.Out)+len(p.Events) > 0}
-	b.Rules = quote.List(p.Events) + quote.Text(p.EventsTo)
+	b.Rules = unicode15.QuoteList(p.Events) + unicode15.Quote(p.EventsTo)
 	for i := range p.Out {
-		b.Rules += quote.Text(p.Out[i].Filter) + quote.Text(p.Out[i].To)
+		b.Rules += unicode15.Quote(p.Out[i].Filter) + unicode15.Quote(p.Out[i].To)
 	}
 	for i := range p.In {
 		b.In = append(b.In, connector.From{Name: p.In[i].From, QoS: p.In[i].QoSOf(1)})

@@ -8,14 +8,14 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/util/quote"
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // Digest returns a hash of the users' names and the rights that are in force. It depends neither on
 // passwords, nor on comments or the order of the users.
 func (f *Files) Digest() []byte {
 	h := sha256.New()
-	fmt.Fprintln(h, quote.List(f.Users()))
+	fmt.Fprintln(h, unicode15.QuoteList(f.Users()))
 
 	if a := f.rights.Load(); a != nil {
 		a.anonymous.describe(h, "anonymous")

@@ -10,7 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/argon2"
-	"golang.org/x/text/unicode/norm"
+
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // Limits on the parameters of a stored hash, so that a typing error cannot exhaust the machine. The
@@ -48,7 +49,7 @@ type argon2id struct {
 func New(password []byte) *Hash {
 	a := argon2id{memory: memory, passes: passes, lanes: lanes, salt: make([]byte, saltLength)}
 	_, _ = rand.Read(a.salt) // never fails
-	return a.hash(a.derive(norm.NFC.Bytes(password), keyLength))
+	return a.hash(a.derive([]byte(unicode15.NFC(string(password))), keyLength))
 }
 
 func (a *argon2id) derive(password []byte, length uint32) []byte {

@@ -18,7 +18,8 @@ import (
 
 	"github.com/xdg-go/scram"
 	"golang.org/x/crypto/bcrypt"
-	"golang.org/x/text/unicode/norm"
+
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // Hash is a password's hash, with the salt and parameters that are needed to check a password
@@ -36,8 +37,8 @@ type Hash struct {
 // sent and normalized.
 func (h *Hash) Matches(password []byte) bool {
 	right := h.check(password)
-	if !norm.NFC.IsNormal(password) {
-		right = h.check(norm.NFC.Bytes(password)) || right
+	if normal := unicode15.NFC(string(password)); normal != string(password) {
+		right = h.check([]byte(normal)) || right
 	}
 	return right
 }

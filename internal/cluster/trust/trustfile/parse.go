@@ -12,12 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/foxmq/foxmq/internal/cluster/trust"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // Name is the file's name in a configuration directory.
@@ -196,8 +195,8 @@ func (f *File) readList(path, key string, value any) ([]string, error) {
 		switch {
 		case !ok:
 			return nil, f.errorAt(element(path, i), "%s: want each entry in quotes", key)
-		case !norm.NFC.IsNormalString(text):
-			return nil, f.errorAt(element(path, i), notNFC, text, norm.NFC.String(text))
+		case unicode15.NFC(text) != text:
+			return nil, f.errorAt(element(path, i), notNFC, text, unicode15.NFC(text))
 		case key == trust.KeyTake && strings.HasPrefix(text, topic.EMQXExclusive):
 			text = topic.FromEMQXFilter(text) // the machine knows only FoxMQ's spelling
 		}
@@ -227,8 +226,8 @@ func (f *File) readNodes(value any) error {
 			return f.errorAt(path, "node %.100q: want one fingerprint in quotes; a scope begins with [[scope]]", name)
 		case err != nil:
 			return f.errorAt(path, "node %.100q: %w", name, err)
-		case !norm.NFC.IsNormalString(name):
-			return f.errorAt(path, notNFC, name, norm.NFC.String(name))
+		case unicode15.NFC(name) != name:
+			return f.errorAt(path, notNFC, name, unicode15.NFC(name))
 		}
 		f.spec.Nodes = append(f.spec.Nodes, trust.Node{Name: name, Fingerprint: fingerprint})
 	}

@@ -1,4 +1,4 @@
-package quote
+package unicode15
 
 import (
 	"crypto/sha256"
@@ -14,7 +14,7 @@ func TestEveryCharacterIsQuotedAsWithUnicode15(t *testing.T) {
 
 	h := sha256.New()
 	for r := range unicode.MaxRune + 1 {
-		io.WriteString(h, Text(string(r)))
+		io.WriteString(h, Quote(string(r)))
 	}
 	if got := fmt.Sprintf("%x", h.Sum(nil)); got != want {
 		t.Errorf("the hash is %s", got)
@@ -27,8 +27,22 @@ func TestAListEscapesOnlyWhatUnicode15CannotPrint(t *testing.T) {
 		`["rené" "" "\"\n\xff"]`:   {"rené", "", "\"\n\xff"},
 		`["a\U0001fae9" "\u0897"]`: {"a\U0001fae9", "\u0897"},
 	} {
-		if got := List(texts); got != want {
+		if got := QuoteList(texts); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestTheNormalFormIsThatOfUnicode15(t *testing.T) {
+	// The hash of the same loop with package norm, compiled by Go 1.26.
+	const want = "3d9a9b3043957a392e1f164f6d7672b69b0f34349d5173a5c206ebde592c0806"
+
+	h := sha256.New()
+	for r := range rune(0x20000) { // the planes that have combining marks
+		c := string(r)
+		io.WriteString(h, NFC("e\u0301"+c+"\u0323"+c+c+"\u0307\xff"))
+	}
+	if got := fmt.Sprintf("%x", h.Sum(nil)); got != want {
+		t.Errorf("the hash is %s", got)
 	}
 }
