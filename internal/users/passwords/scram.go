@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"github.com/xdg-go/scram"
+
+	"github.com/foxmq/foxmq/internal/util/unicode15"
 )
 
 // SCRAMPrefix begins a hash that can check the proofs of SCRAM-SHA-256, and passwords too. The form
@@ -37,8 +39,9 @@ func SCRAMFactors(random []byte) scram.KeyFactors {
 }
 
 func scramKeys(password []byte, factors scram.KeyFactors) scram.StoredCredentials {
+	// If SASLprep forbids a character, the password is used as it is. The library misses some later ones.
 	client, err := scram.SHA256.NewClient("", string(password), "")
-	if err != nil { // SASLprep forbids a character, so the password is used as it is
+	if err != nil || !unicode15.Knows(string(password)) {
 		client, _ = scram.SHA256.NewClientUnprepped("", string(password), "") // never fails
 	}
 	keys, _ := client.GetStoredCredentialsWithError(factors) // after an error the keys are empty, and match nothing

@@ -16,3 +16,11 @@ func TestSCRAMErrorsNameTheCause(t *testing.T) {
 		}
 	}
 }
+
+func TestSCRAMMapsNoCharacterFromAfterUnicode15(t *testing.T) {
+	const outlinedA = "\U0001ccd6"
+	h, err := Parse(NewSCRAM([]byte(outlinedA)))
+	if err != nil || !h.Matches([]byte(outlinedA)) || h.Matches([]byte("A")) {
+		t.Errorf("the password is not used as it is: %v", err)
+	}
+}

@@ -15,6 +15,11 @@ import (
 
 var known = rangetable.Assigned("15.0.0")
 
+// Knows reports whether s has no later character.
+func Knows(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return !unicode.Is(known, r) })
+}
+
 // Quote returns s as a string literal of Go, in which later characters are escaped.
 func Quote(s string) string {
 	var b strings.Builder
@@ -47,7 +52,8 @@ func NFC(s string) string {
 	start := 0
 	for i, r := range s {
 		if !unicode.Is(known, r) {
-			b.WriteString(norm.NFC.String(s[start:i]))
+			// Without the space, an invalid byte near the cut would pass for an unfinished character.
+			b.WriteString(strings.TrimSuffix(norm.NFC.String(s[start:i]+" "), " "))
 			b.WriteRune(r)
 			start = i + len(string(r))
 		}

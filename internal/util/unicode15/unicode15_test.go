@@ -46,3 +46,9 @@ func TestTheNormalFormIsThatOfUnicode15(t *testing.T) {
 		t.Errorf("the hash is %s", got)
 	}
 }
+
+func TestAnInvalidByteKeepsNothingFromBeingNormalized(t *testing.T) {
+	if got := NFC("\xf0\u0344\u0378"); got != "\xf0\u0308\u0301\u0378" {
+		t.Errorf("got %+q", got)
+	}
+}
