@@ -84,7 +84,8 @@ func (s *Store) TrustsName(user string) bool {
 // same bytes.
 func (s *Store) AccessRules() (text []byte) {
 	for _, r := range s.accounts.Load().access {
-		text = fmt.Appendf(text, "%s %v %s %s\n", r.Action, r.prefixes, unicode15.QuoteList(r.Users), unicode15.QuoteList(r.Clients))
+		users, clients := unicode15.QuoteList(r.Users), unicode15.QuoteList(r.Clients)
+		text = fmt.Appendf(text, "%s %v %s %s\n", r.Action, r.prefixes, users, clients)
 	}
 	return text
 }

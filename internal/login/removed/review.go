@@ -175,7 +175,7 @@ func (u *Users) order(ctx context.Context, all []command.UserMark) error {
 }
 
 // ErrNoDrop is returned by Drop.
-var ErrNoDrop = errors.New("no marks of that member can be dropped here; if it is still a member, ask it itself")
+var ErrNoDrop = errors.New("this node can drop no marks of that member; a present member drops only its own old ones")
 
 // Drop withdraws the marks of a member that no longer speaks, or those of this member that its file lacks.
 func (u *Users) Drop(ctx context.Context, member int) error {
