@@ -5,7 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/internal/sim/picture"
+	"github.com/foxmq/foxmq/test/sim/picture"
 )
 
 // crashPoint marks a moment at which a process may crash, between any two steps with durable

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/sim"
+	"github.com/foxmq/foxmq/test/sim"
 )
 
 func simulate(t *testing.T, args ...string) (string, error) {

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foxmq/foxmq/internal/sim"
 	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/test/sim"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/internal/sim/picture"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/test/sim/picture"
 )
 
 // Watch receives a description of everything that happens in a run, with the number of the step and

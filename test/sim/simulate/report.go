@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/sim"
 	"github.com/foxmq/foxmq/internal/util/cores"
+	"github.com/foxmq/foxmq/test/sim"
 )
 
 // row holds the statistics of all runs of one kind of scenario.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
-	"github.com/foxmq/foxmq/internal/sim/picture"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/test/sim/picture"
 )
 
 // minDowntime is the shortest time in ns that a node with a damaged disk is down. In that time,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/internal/sim/picture"
+	"github.com/foxmq/foxmq/test/sim/picture"
 )
 
 // Nodes take checkpoints like the daemon does. When a checkpoint is due and a round with a snapshot

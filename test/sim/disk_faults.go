@@ -4,9 +4,9 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/foxmq/foxmq/internal/sim/picture"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/store/faultfs"
+	"github.com/foxmq/foxmq/test/sim/picture"
 )
 
 // Disk faults, and how a node reacts to them.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus"
-	"github.com/foxmq/foxmq/internal/sim"
-	"github.com/foxmq/foxmq/internal/sim/picture"
+	"github.com/foxmq/foxmq/test/sim"
+	"github.com/foxmq/foxmq/test/sim/picture"
 )
 
 // options are the command-line flags.
