@@ -160,17 +160,17 @@ upgrade-soak: ## nodes of a release beside today's for MINUTES, and then the upg
 
 SEEDS ?= 1000
 sim: ## SEEDS clusters, of N members and of KIND if these are set
-	$(GO) run ./cmd/simulate -seed $(SEED) -seeds $(SEEDS) $(if $(N),-members $(N)) $(if $(KIND),-kind '$(KIND)')
+	$(GO) run ./test/sim/simulate -seed $(SEED) -seeds $(SEEDS) $(if $(N),-members $(N)) $(if $(KIND),-kind '$(KIND)')
 
 sim-watch: ## the run of SEED, or of the line REPLAY that a failure printed, step by step
-	$(GO) run ./cmd/simulate -watch $(if $(REPLAY),-replay '$(REPLAY)',-seed $(SEED)) $(if $(SVG),-svg $(SVG))
+	$(GO) run ./test/sim/simulate -watch $(if $(REPLAY),-replay '$(REPLAY)',-seed $(SEED)) $(if $(SVG),-svg $(SVG))
 
 sim-latency: ## how long ordering takes in clusters of all sizes
 	@sh test/speed/bench.sh sim-latency
 
 soak: ## clusters of every kind for MINUTES; the table goes to bin/soak.md
 	@mkdir -p bin
-	$(GO) run ./cmd/simulate -seed $(SEED) -minutes $(MINUTES) -out bin/soak.md $(if $(KIND),-kind '$(KIND)')
+	$(GO) run ./test/sim/simulate -seed $(SEED) -minutes $(MINUTES) -out bin/soak.md $(if $(KIND),-kind '$(KIND)')
 
 steer: ## a search for few judges and long elections among N members, for MINUTES; ARGS=-plant gives it a stop to find
 	$(GO) test -tags mutations ./internal/consensus/reference -run '^TestSteerLong$$' -count=1 -v -timeout 0 -cpu 1 \

@@ -12,8 +12,7 @@ var firstCell = regexp.MustCompile("(?m)^\\| (`.*?) \\|")
 func TestLogLinesExist(t *testing.T) {
 	var source strings.Builder
 	walk(t, []string{".go"}, func(path, text string) {
-		isTest := strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "test/") ||
-			strings.HasPrefix(path, "internal/sim/")
+		isTest := strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "test/")
 		if !isTest {
 			source.WriteString(text)
 		}

@@ -17,17 +17,16 @@ const module = "github.com/foxmq/foxmq"
 var folders = []string{
 	"util", "mqtt", "tlsutil", "consensus", "store", "platform", "config",
 	"listener", "addressbook", "client", "cluster", "gossip",
-	"replica", "unordered", "sim", "users", "trace", "history",
+	"replica", "unordered", "users", "trace", "history",
 	"node", "join", "bridge", "broker", "login", "admin", "migrate", "setup", "deploy",
 }
 
 // apart are folders that must not import some of those before them.
 var apart = map[string][]string{
-	"broker": {"node", "bridge", "gossip/", "sim"}, // the halves of a node meet only in the package at the root
-	"bridge": {"node", "sim"},
-	"node":   {"gossip/", "sim"},        // it declares the transport that it needs
-	"login":  {"node", "bridge", "sim"}, // its stores open before the node exists
-	"admin":  {"sim"},
+	"broker": {"node", "bridge", "gossip/"}, // the halves of a node meet only in the package at the root
+	"bridge": {"node"},
+	"node":   {"gossip/"},        // it declares the transport that it needs
+	"login":  {"node", "bridge"}, // its stores open before the node exists
 }
 
 // pure are the packages that do no I/O, read no clock, draw no randomness and hold no lock.

@@ -55,7 +55,7 @@ var controllers = []struct {
 	{"pause", "test/lives", "TestThinLinkIsNotOutrun", []substitution{{
 		"internal/consensus/driver/pause.go", "min(longest, maxPause)", "0",
 	}}},
-	{"reply", "internal/sim", "TestRepliesLeaveRoomOnAThinLink", []substitution{{
+	{"reply", "test/sim", "TestRepliesLeaveRoomOnAThinLink", []substitution{{
 		"internal/consensus/driver/reply.go", "m.Limit = d.replyLimit(peer)", "m.Limit = defaultMessageBytes",
 	}}},
 	{"newcomer", "test/lives", "TestTransferDoesNotOutrunANewcomer", []substitution{{

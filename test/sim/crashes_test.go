@@ -39,7 +39,7 @@ func everyPoint(t *testing.T, sc Scenario, every int) {
 	}
 	for sc.KillAt = 1; sc.KillAt <= w.points; sc.KillAt += every {
 		if _, failure := New(sc).Run(); failure != nil {
-			t.Fatalf("%v\nrepeat with: go run ./cmd/simulate -watch -replay '%v'", failure, sc)
+			t.Fatalf("%v\nrepeat with: go run ./test/sim/simulate -watch -replay '%v'", failure, sc)
 		}
 	}
 	t.Logf("%d members: %d points", sc.Members, w.points)
@@ -65,7 +65,7 @@ func TestCrashKinds(t *testing.T) {
 				}
 				w := New(sc)
 				if _, failure := w.Run(); failure != nil {
-					t.Fatalf("%v\nrepeat with: go run ./cmd/simulate -watch -replay '%v'", failure, sc)
+					t.Fatalf("%v\nrepeat with: go run ./test/sim/simulate -watch -replay '%v'", failure, sc)
 				}
 				full = full || sc.Full
 				for _, l := range w.check.logs {

@@ -88,7 +88,7 @@ api) ## what lists and pages cost with 100,000 clients
 abuse) ## what a good client feels of attacks and large messages, and the memory of idle connections
   tables ./test/abuse -run 'TestFigures|TestPayloads|TestIdleMemory' -figures "$@" ;;
 sim-latency) ## how long ordering takes in simulated clusters of all sizes
-  tables ./internal/sim -run TestLatency -latency "$@" ;;
+  tables ./test/sim -run TestLatency -latency "$@" ;;
 *)
   [ "$of" = list ] || echo "OF=$of is none of these:" >&2
   awk -F'[)] ## ' '/^[a-z-]+[)] ## /{printf "  %-17s %s\n", $1, $2}' "$0"

@@ -25,19 +25,19 @@ var slowest = []string{
 	"./test/chaos", "./test/lives", "./test/clients", "./test/bridges", "./test/traitor", "./test/e2e",
 	"./test/upgrade", "./test/interop", "./test/pages", "./test/compare", "./test/embed", "./internal/node",
 	"./test/docs", "./cmd/foxmq", "./client", ".", "./test/conformance", "./internal/broker", "./internal/gossip",
-	"./internal/replica", "./internal/sim",
+	"./internal/replica", "./test/sim",
 }
 
 // isQuick reports whether the quick suite runs all short tests of the package. The other folders of
 // test/ take long, or need programs besides Go.
 func (p testPackage) isQuick() bool {
 	return !p.in("./test") ||
-		p.in("./test/conformance", "./test/docs", "./test/embed", "./test/layers", "./test/suites")
+		p.in("./test/conformance", "./test/docs", "./test/embed", "./test/layers", "./test/sim", "./test/suites")
 }
 
 // hasMutations reports whether the package tests that planted bugs in consensus are found.
 func (p testPackage) hasMutations() bool {
-	return p.in("./internal/consensus", "./internal/sim", "./cmd/simulate")
+	return p.in("./internal/consensus", "./test/sim")
 }
 
 func quickSuite(all []testPackage) []step {
@@ -77,10 +77,12 @@ func deepStep(title string, all []testPackage, chosen func(testPackage) bool, fl
 	return step{title, append(flags, "-p=3", "-timeout=20m", runFlag(tests...)), paths(all, hasDeep)}
 }
 
-// raceSuite has the concurrent packages. Of test/, it takes those that run connectors and whole
-// servers in their own process.
+// raceSuite has the concurrent packages. Of test/, it takes those that run connectors, whole
+// servers or the simulator in their own process.
 func raceSuite(all []testPackage) []step {
-	chosen := func(p testPackage) bool { return !p.in("./test") || p.in("./test/connectors", "./test/embed") }
+	chosen := func(p testPackage) bool {
+		return !p.in("./test") || p.in("./test/connectors", "./test/embed", "./test/sim")
+	}
 	virtualTime := func(p testPackage) bool { return chosen(p) && p.virtual }
 	realTime := func(p testPackage) bool { return chosen(p) && p.concurrent && !p.virtual }
 	flags := []string{"-race", "-short", "-p=3", "-timeout=45m"}

@@ -33,10 +33,10 @@ func TestSystemSuiteHasWhatTheQuickOneLeavesOut(t *testing.T) {
 		"a/helpers_test.go": `
 			var table = []func(){cluster{}.start}
 			func (cluster) start() { testing.Short() }`,
-		"b/b_test.go":              `func TestMain() { testing.Short() }; func TestAfterMain() {}`,
-		"c/c_test.go":              `func TestPlain() {}`,
-		"internal/sim/sim_test.go": `func TestPlain() {}; func TestBug() { _ = consensus.MutationsBuilt }`,
-		"test/new/new_test.go":     `func TestPlain() {}`,
+		"b/b_test.go":          `func TestMain() { testing.Short() }; func TestAfterMain() {}`,
+		"c/c_test.go":          `func TestPlain() {}`,
+		"test/sim/sim_test.go": `func TestPlain() {}; func TestBug() { _ = consensus.MutationsBuilt }`,
+		"test/new/new_test.go": `func TestPlain() {}`,
 	})
 	all, err := loadPackages()
 	if err != nil {
@@ -49,10 +49,10 @@ func TestSystemSuiteHasWhatTheQuickOneLeavesOut(t *testing.T) {
 		got = append(got, strings.Join(append(s.packages, only...), " "))
 	}
 	want := []string{
-		"./internal/sim ./a ./b ./c",
+		"./test/sim ./a ./b ./c",
 		"./test/new",
 		"./a ./b -run=^(FuzzIndirect|TestDirect|TestRandom|TestAfterMain)$",
-		"./internal/sim -run=^(TestBug)$",
+		"./test/sim -run=^(TestBug)$",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the steps are %q, want %q", got, want)
