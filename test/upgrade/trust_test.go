@@ -17,7 +17,7 @@ import (
 
 func TestRollingUpgradeWithTrustFilePresent(t *testing.T) {
 	t.Parallel()
-	old := cluster.Program{Path: cluster.Release(t, "0.4.0")}
+	old := earlyRelease(t, "0.4.0")
 	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{old, old, old, old}})
 	names := store(t, c.Nodes[0], nil)
 

@@ -18,7 +18,7 @@ import (
 func TestUnorderedTopicsBeginAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
 	const late = 3
-	old := cluster.Program{Path: cluster.Release(t, "0.4.0")}
+	old := earlyRelease(t, "0.4.0")
 	today := cluster.Program{Flags: []string{"--level-delay", "1s"}}
 	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{today, today, today, old}})
 	setList := func() (code int, answer []byte) {
