@@ -337,7 +337,7 @@ func TestSettingsReachTheirFields(t *testing.T) {
 		var b broker.Config
 		o.configureBroker(&b)
 		want := reflect.ValueOf(o).FieldByIndex(f.Index)
-		for _, config := range []any{b, o.listenerConfig(nil), o.statusLimits()} {
+		for _, config := range []any{b.Fixed, b.Limits, o.listenerConfig(nil), o.statusLimits()} {
 			if got := reflect.ValueOf(config).FieldByName(f.Name); got.IsValid() {
 				if found++; !reflect.DeepEqual(got.Interface(), want.Interface()) {
 					t.Errorf("%T.%s is %v, want %v", config, f.Name, got, want)

@@ -63,10 +63,10 @@ func (l *limits) updateBroker() {
 		l.pool.Limit(l.now.MaxPendingBytes)
 	}
 
-	l.broker.SetLimits(func(c *broker.Config) {
-		l.now.configureBroker(c)
-		c.MaxIncomingBytes = l.memory.Fit(broker.DefaultIncomingBytes, incomingPart, 4*l.packet)
-	})
+	var c broker.Config
+	l.now.configureBroker(&c)
+	c.MaxIncomingBytes = l.memory.Fit(broker.DefaultIncomingBytes, incomingPart, 4*l.packet)
+	l.broker.SetLimits(c.Limits)
 }
 
 func (l *limits) options() Options {

@@ -28,8 +28,8 @@ import (
 
 // Broker serves MQTT clients. See the package comment.
 type Broker struct {
-	config     Config
-	limits     atomic.Pointer[Config] // config with the changes of SetLimits
+	config     Fixed
+	limits     atomic.Pointer[Limits] // see SetLimits
 	refusals   *zap.Logger            // logs refusals, with a rate limit
 	counters   counters
 	losses     loss.Ledger
@@ -90,7 +90,7 @@ func New(config Config) (*Broker, error) {
 	config.State = stateWithCause{config.State}
 
 	b := &Broker{
-		config:       config,
+		config:       config.Fixed,
 		refusals:     logging.Limit(config.Log),
 		bans:         ban.NewTable(),
 		started:      time.Now(),
@@ -113,13 +113,12 @@ func New(config Config) (*Broker, error) {
 			evictable: map[*client]int64{},
 		},
 	}
-	b.queued.limit.Store(int64(config.MaxQueuedBytesTotal))
+	b.SetLimits(config.Limits)
 	b.unordered.index.mesh = config.Mesh
 	b.losses.Observe = config.Hooks.Dropped
 	b.quit, b.cancel = context.WithCancel(context.Background())
 
 	// These parts refer to the broker itself.
-	b.limits.Store(&b.config)
 	b.shares = quota.NewLedger(b.poolState)
 	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)
 	b.dispatcher = dispatcher{
@@ -138,15 +137,6 @@ func New(config Config) (*Broker, error) {
 		b.reviews.files.Store(files.Checksum())
 	}
 	return b, nil
-}
-
-// SetLimits changes the Max… fields of the Config. Connected clients keep the limits that were
-// announced in their CONNACK, and the limits of their queues.
-func (b *Broker) SetLimits(change func(*Config)) {
-	limits := b.config
-	change(&limits)
-	b.limits.Store(&limits)
-	b.queued.limit.Store(int64(limits.MaxQueuedBytesTotal))
 }
 
 // Run accepts connections from the listeners and serves them until ctx ends. Then it closes the

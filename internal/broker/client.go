@@ -36,8 +36,8 @@ type client struct {
 	number        uint64          // identifies the connection in commands
 	ctx           context.Context // ends when the connection begins to close
 	cancel        context.CancelFunc
-	since         int64   // when the connection was accepted, as a value of Broker.elapsed
-	initialLimits *Config // the limits when the connection was accepted; CONNACK announces some of them
+	since         int64             // when the connection was accepted, as a value of Broker.elapsed
+	initialLimits *ConnectionLimits // as they were when the connection was accepted
 
 	served     bool // CONNECT was accepted; only the goroutine that reads the connection (the reader) uses it
 	persistent bool // the session is persistent; constant once the client is connected
@@ -108,7 +108,7 @@ func newClient(b *Broker, conn net.Conn) *client {
 		address:       iplimit.Address(conn),
 		number:        b.numbers.Add(1),
 		since:         b.elapsed(),
-		initialLimits: b.limits.Load(),
+		initialLimits: &b.limits.Load().ConnectionLimits,
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 

@@ -110,8 +110,8 @@ func newIdleClient(t *testing.T) *client {
 	t.Cleanup(func() { ours.Close() })
 
 	config := Config{Logins: idleLogins{}}.withDefaults()
-	b := &Broker{config: config, stopwatch: clock.NewStopwatch(), turns: fair.NewTurns(1, 1)}
-	b.limits.Store(&b.config)
+	b := &Broker{config: config.Fixed, stopwatch: clock.NewStopwatch(), turns: fair.NewTurns(1, 1)}
+	b.SetLimits(config.Limits)
 	c := newClient(b, theirs)
 	c.id = "victim"
 	return c

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
@@ -69,8 +68,15 @@ type Mesh interface {
 	NewPublisher(sender *command.Sender, name string) *unordered.Publisher
 }
 
-// Config configures a Broker. New replaces zero fields by their defaults.
+// Config configures a Broker. The broker keeps the two parts apart, so that no code can read a limit
+// that SetLimits has replaced.
 type Config struct {
+	Fixed
+	Limits
+}
+
+// Fixed is the part of a Config that never changes. New replaces zero fields by their defaults.
+type Fixed struct {
 	Stream Stream // required
 	State  State  // required
 	Logins Logins // required
@@ -160,14 +166,6 @@ type Config struct {
 	// code 0x88), and for a publish to find room in a stream that does not move (0x97). A login may
 	// take loginTimeouts times as long (0x97). Default 10 s.
 	ConnectTimeout time.Duration
-	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and is also given to clients that
-	// ask for no keep alive. 0 means no limit. New sets no default; the command line's default is
-	// 3,600 s.
-	MaxKeepAlive time.Duration
-	// MaxSessionExpiry limits how long a session may outlive its connection. It is also the expiry
-	// of MQTT 3 sessions that do not start clean. With 0, every session ends with its connection.
-	// New sets no default; the command line's default is 7 days.
-	MaxSessionExpiry time.Duration
 	// WriteTimeout disconnects a client when the network accepts no data for this duration. Default
 	// 30 s.
 	WriteTimeout time.Duration
@@ -186,60 +184,7 @@ type Config struct {
 	// Readers limits how many clients' packets are handled at the same time. Default GOMAXPROCS-1,
 	// at least 1.
 	Readers int
-	// MaxConnections limits open connections, including those without CONNECT. Further ones are
-	// closed at once. Default 100,000.
-	MaxConnections int
-	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit.
-	// Further clients are refused (0x97). 0 means no limit, the default.
-	MaxConnectionsPerUser int
-	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may
-	// send per second. The broker delays reading from a faster client, and disconnects it if it
-	// stays too fast for a minute (0x96). 0 means no limit, the default.
-	MaxPublishRate  int
-	MaxPublishBytes int
-	// MaxPayloadSize limits the payload of a publish (reason code 0x83) or a will (0x95), in bytes.
-	// 0 means no limit, the default.
-	MaxPayloadSize int
-	// MaxPacketSize is the longest packet accepted from a client, in bytes, header included (reason
-	// code 0x95). Default 8 MiB plus 128 KiB, so that a payload of 8 MiB fits with any topic.
-	MaxPacketSize int
-	// MaxInflight limits a client's unacknowledged publishes at QoS 1 and 2. Reading pauses at the
-	// limit; if only a PUBREL could make room, an MQTT 5 client is disconnected (reason code 0x93).
-	// Default 1,024, at most 65,535.
-	MaxInflight int
-	// SendMaximum limits the publishes at QoS 1 and 2 that wait for the client's acknowledgement. A
-	// client may ask for a lower limit with its Receive Maximum. Default 1,024, at most 65,535.
-	SendMaximum int
-	// MaxTopicAliases limits the topic aliases that a client may define (reason code 0x94), and
-	// those that the broker defines for it. Default 32, at most 65,535.
-	MaxTopicAliases int
-	// MaxTopicLength (in bytes) and MaxTopicLevels limit topic names, including those of wills
-	// (reason code 0x90), and filters (0x8F). Filters never have more than topic.MaxLevels. The
-	// defaults, 65,535 and 65,536, allow every valid topic.
-	MaxTopicLength int
-	MaxTopicLevels int
-	// MaxSubscriptions limits the subscriptions of one local (not persistent) session (reason code
-	// 0x97). The state machine has its own limits for persistent sessions and for shared
-	// subscriptions. Default 10,000.
-	MaxSubscriptions int
-	// MaxSubscriptionBytes limits the memory for all local sessions' subscriptions (reason code
-	// 0x97). Default 2,000 MiB.
-	MaxSubscriptionBytes int
-	// MaxIncomingBytes limits the memory for incoming packets. It must be many times MaxPacketSize.
-	// Default 1 GiB.
-	MaxIncomingBytes int
-	// MaxQueuedMessages and MaxQueuedBytes limit what is queued for one client. When the queue is
-	// full, a message at QoS 0 is dropped, and one at QoS 1 or 2 disconnects the client (0x97).
-	// Default 65,536 and 32 MiB.
-	MaxQueuedMessages int
-	MaxQueuedBytes    int
-	// MaxQueuedBytesTotal limits what is queued for all clients together. A message for several
-	// clients counts once. See queueTotal for which clients are refused first. Default 1 GiB.
-	MaxQueuedBytesTotal int
 }
-
-// DefaultIncomingBytes is the default of Config.MaxIncomingBytes.
-const DefaultIncomingBytes = 1 << 30
 
 // withDefaults returns a copy in which zero fields have their defaults.
 func (c Config) withDefaults() Config {
@@ -254,19 +199,7 @@ func (c Config) withDefaults() Config {
 	c.Hooks.Timeout = cmp.Or(c.Hooks.Timeout, 5*time.Second)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, 30*time.Second)
 	c.Readers = cmp.Or(c.Readers, max(1, cores.Count()-1))
-	c.MaxConnections = cmp.Or(c.MaxConnections, 100_000)
-	c.MaxPacketSize = cmp.Or(c.MaxPacketSize, 8<<20+128<<10)
-	c.MaxInflight = cmp.Or(c.MaxInflight, 1024)
-	c.SendMaximum = cmp.Or(c.SendMaximum, 1024)
-	c.MaxTopicAliases = cmp.Or(c.MaxTopicAliases, 32)
-	c.MaxTopicLength = cmp.Or(c.MaxTopicLength, math.MaxUint16)
-	c.MaxTopicLevels = cmp.Or(c.MaxTopicLevels, math.MaxUint16+1)
-	c.MaxSubscriptions = cmp.Or(c.MaxSubscriptions, 10_000)
-	c.MaxSubscriptionBytes = cmp.Or(c.MaxSubscriptionBytes, 2000<<20)
 	c.MaxIncomingBytes = cmp.Or(c.MaxIncomingBytes, DefaultIncomingBytes)
-	c.MaxQueuedMessages = cmp.Or(c.MaxQueuedMessages, 1<<16)
-	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 32<<20)
-	c.MaxQueuedBytesTotal = cmp.Or(c.MaxQueuedBytesTotal, 1<<30)
 	c.Log = cmp.Or(c.Log, zap.NewNop())
 	for _, f := range []*func() bool{&c.Alone, &c.NamesUsers} {
 		if *f == nil {
@@ -288,36 +221,12 @@ func (c *Config) validate() error {
 	if c.Stream == nil || c.State == nil || c.Logins == nil {
 		return errors.New("broker: stream, state and logins are required")
 	}
-	for _, f := range []struct {
-		name  string
-		value int64
-		most  int64
-	}{
+
+	err := checkBounds([]bounded{
 		{"connect timeout", int64(c.ConnectTimeout), math.MaxInt64},
-		{"maximum session expiry", int64(c.MaxSessionExpiry/time.Second) + 1, math.MaxUint32 + 1},
 		{"hook timeout", int64(c.Hooks.Timeout), math.MaxInt64},
 		{"write timeout", int64(c.WriteTimeout), math.MaxInt64},
 		{"readers", int64(c.Readers), math.MaxInt},
-		{"maximum connections", int64(c.MaxConnections), math.MaxInt},
-		{"maximum connections per user", int64(c.MaxConnectionsPerUser) + 1, math.MaxInt},
-		{"maximum publish rate", int64(c.MaxPublishRate) + 1, math.MaxInt},
-		{"maximum publish bytes", int64(c.MaxPublishBytes) + 1, math.MaxInt},
-		{"maximum packet size", int64(c.MaxPacketSize), 1 << 28},
-		{"maximum inflight", int64(c.MaxInflight), math.MaxUint16},
-		{"send maximum", int64(c.SendMaximum), math.MaxUint16},
-		{"maximum topic aliases", int64(c.MaxTopicAliases), math.MaxUint16},
-		{"maximum topic length", int64(c.MaxTopicLength), math.MaxUint16},
-		{"maximum topic levels", int64(c.MaxTopicLevels), math.MaxUint16 + 1},
-		{"maximum subscriptions", int64(c.MaxSubscriptions), math.MaxInt},
-		{"maximum subscription bytes", int64(c.MaxSubscriptionBytes), math.MaxInt},
-		{"maximum incoming bytes", int64(c.MaxIncomingBytes), math.MaxInt},
-		{"maximum queue messages", int64(c.MaxQueuedMessages), math.MaxInt},
-		{"maximum queue bytes", int64(c.MaxQueuedBytes), math.MaxInt},
-		{"maximum queue bytes in total", int64(c.MaxQueuedBytesTotal), math.MaxInt},
-	} {
-		if f.value < 1 || f.value > f.most {
-			return fmt.Errorf("broker: %s %d is not between 1 and %d", f.name, f.value, f.most)
-		}
-	}
-	return nil
+	})
+	return cmp.Or(err, c.Limits.validate())
 }

@@ -341,13 +341,13 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	c := h.client
 	c.streamKey = streamKey(c)
 	h.connectKey = &c.streamKey
-	config := c.initialLimits
+	limits := c.initialLimits
 
 	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client with keep alive 0
 	// may be silent for ever; TCP's keep-alive probes detect when it has gone. An in-process
 	// connection needs no keep alive, since the broker always notices its end.
 	keepAlive := p.KeepAlive
-	limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second)
+	limit := uint16((limits.MaxKeepAlive + time.Second - 1) / time.Second)
 	limited := c.version == mqtt.V5 && c.program == nil && limit > 0
 	if limited && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
@@ -359,16 +359,16 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	c.source.SetIdleTimeout(time.Duration(keepAlive) * 1500 * time.Millisecond)
 
 	h.limits = session.Limits{
-		Send:          config.SendMaximum,
-		QueueMessages: config.MaxQueuedMessages,
-		QueueBytes:    config.MaxQueuedBytes,
+		Send:          limits.SendMaximum,
+		QueueMessages: limits.MaxQueuedMessages,
+		QueueBytes:    limits.MaxQueuedBytes,
 	}
 	if c.version == mqtt.V5 {
 		h.limits.Send = min(h.limits.Send, int(p.ReceiveMaximum))
-		h.limits.Receive = config.MaxInflight
+		h.limits.Receive = limits.MaxInflight
 	}
 	c.sendMaximum = uint16(h.limits.Send)
-	if most := min(int(p.TopicAliasMaximum), config.MaxTopicAliases); most > 0 {
+	if most := min(int(p.TopicAliasMaximum), limits.MaxTopicAliases); most > 0 {
 		c.outbox.allowAliases(most)
 	}
 
@@ -396,7 +396,7 @@ func (h *handshake) grantedExpiry(p *mqtt.Connect) uint32 {
 	return c.broker.limitExpiry(command.Never)
 }
 
-// limitExpiry limits a session expiry interval to Config.MaxSessionExpiry.
+// limitExpiry limits a session expiry interval to Limits.MaxSessionExpiry.
 func (b *Broker) limitExpiry(expiry uint32) uint32 {
 	return uint32(min(int64(expiry), int64(b.limits.Load().MaxSessionExpiry/time.Second)))
 }
@@ -405,13 +405,13 @@ func (b *Broker) limitExpiry(expiry uint32) uint32 {
 // request or from MQTT's defaults. The Session Present flag is set later.
 func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connack {
 	c := h.client
-	config := c.initialLimits
+	limits := c.initialLimits
 	ack := &mqtt.Connack{
 		HasSessionExpiry:   c.expiry != p.SessionExpiry,
 		SessionExpiry:      c.expiry,
-		ReceiveMaximum:     uint16(config.MaxInflight),
-		MaximumPacketSize:  uint32(config.MaxPacketSize),
-		TopicAliasMaximum:  uint16(config.MaxTopicAliases),
+		ReceiveMaximum:     uint16(limits.MaxInflight),
+		MaximumPacketSize:  uint32(limits.MaxPacketSize),
+		TopicAliasMaximum:  uint16(limits.MaxTopicAliases),
 		HasServerKeepAlive: keepAlive != p.KeepAlive,
 		ServerKeepAlive:    keepAlive,
 	}

@@ -39,8 +39,9 @@
 //	                queues together, full sessions, and clients that stop acknowledging
 //	unordered       messages that bypass the stream: the rules and fallbacks, a publisher's batch, the
 //	                index of subscriptions, answers that await other nodes, delivery
-//	limits          users' shares of the node, memory for long packets, refusals for lack of memory;
-//	                publish rates, and reading ahead of a slowed publisher
+//	limits          the limits that operators can change; users' shares of the node, memory for long
+//	                packets, refusals for lack of memory; publish rates, and reading ahead of a
+//	                slowed publisher
 //	emqx            EMQX's special topics, translated into our own
 //	ineffective     warnings of rules and subscriptions without effect
 //	text            control characters and non-characters in topics and properties

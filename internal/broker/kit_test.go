@@ -63,6 +63,7 @@ func (s *fakeStream) serve(t testing.TB, config broker.Config) *broker.Broker {
 		logins.passwords = nobody{}
 		logins.allowsAnonymous = yes
 	}
+	fillLimits(t, &config.Limits)
 	b, err := broker.New(config)
 	if err != nil {
 		t.Fatal(err)

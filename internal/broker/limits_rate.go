@@ -45,8 +45,8 @@ func (c *client) beginSlowdown() *slowdown {
 
 // limitsRate reports whether a connected client has any rate limit.
 func (c *client) limitsRate() bool {
-	config := c.broker.limits.Load()
-	return c.program == nil && (config.MaxPublishRate != 0 || config.MaxPublishBytes != 0 || c.userQuota.LimitsRate())
+	limits := c.broker.limits.Load()
+	return c.program == nil && (limits.MaxPublishRate != 0 || limits.MaxPublishBytes != 0 || c.userQuota.LimitsRate())
 }
 
 // limitRate delays a publish of a client that exceeds its own publish rate or its user's. The
@@ -69,8 +69,8 @@ func (pub *publisher) limitRate(p *mqtt.Publish) error {
 		longest = max(0, maxThrottled-time.Duration(now-cmp.Or(s.since, now)))
 	}
 
-	config := c.broker.limits.Load()
-	wait := pub.rate.Count(size, config.MaxPublishRate, config.MaxPublishBytes, now)
+	limits := c.broker.limits.Load()
+	wait := pub.rate.Count(size, limits.MaxPublishRate, limits.MaxPublishBytes, now)
 	wait = c.userQuota.CountPublish(size, now, wait, longest)
 	if wait == 0 {
 		if s != nil {

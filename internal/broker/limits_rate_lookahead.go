@@ -124,8 +124,8 @@ func (s *slowdown) mayReadAhead(bytes int) bool {
 		return false
 	}
 
-	config := b.limits.Load()
-	own := quota.Limits{PublishRate: config.MaxPublishRate, PublishBytes: config.MaxPublishBytes}
+	limits := b.limits.Load()
+	own := quota.Limits{PublishRate: limits.MaxPublishRate, PublishBytes: limits.MaxPublishBytes}
 	packets := c.source.Scanned()
 	return max(own.TimeFor(packets, bytes), c.userQuota.TimeFor(packets, bytes)) < longestUpload
 }

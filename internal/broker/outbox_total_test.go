@@ -105,7 +105,9 @@ func TestTheTotalOfAllQueuesCanChange(t *testing.T) {
 		p := k.join("pub", mqtt.V5, silent)
 		k.deafen(1, 0)
 		for _, total := range []int{1 << 20, 4 << 20} {
-			k.broker.SetLimits(func(c *broker.Config) { c.MaxQueuedBytesTotal = total })
+			limits := broker.Limits{MaxQueuedBytesTotal: total, MaxIncomingBytes: broker.DefaultIncomingBytes}
+			fillLimits(k.t, &limits)
+			k.broker.SetLimits(limits)
 			for range 200 {
 				p.publish("all", strings.Repeat("x", 10_000), 0, 0)
 			}

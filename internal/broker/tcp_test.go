@@ -115,6 +115,7 @@ func TestRunReturnsTheErrorOfAListener(t *testing.T) {
 func TestConfigIsChecked(t *testing.T) {
 	stream := newFakeStream()
 	good := broker.Config{Stream: stream, State: stream, Logins: &fakeLogins{passwords: nobody{}}}
+	fillLimits(t, &good.Limits)
 	if _, err := broker.New(good); err != nil {
 		t.Fatal(err)
 	}
@@ -124,6 +125,7 @@ func TestConfigIsChecked(t *testing.T) {
 		"no logins":        func(c *broker.Config) { c.Logins = nil },
 		"maximum inflight": func(c *broker.Config) { c.MaxInflight = 1 << 16 },
 		"negative":         func(c *broker.Config) { c.MaxConnections = -1 },
+		"missing limit":    func(c *broker.Config) { c.MaxQueuedBytes = 0 },
 	} {
 		bad := good
 		change(&bad)
