@@ -1,7 +1,6 @@
 package foxmq
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"math"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
@@ -16,41 +16,34 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica/command"
-	"github.com/foxmq/foxmq/internal/replica/timely"
+	"github.com/foxmq/foxmq/internal/replica/keyvalue"
+	"github.com/foxmq/foxmq/internal/server"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-var errRestarted = errors.New("foxmq: the node has restarted during the call, which may or may not have taken effect")
+// manage calls f on the running node, and returns its error as the API has it.
+func (s *Server) manage(ctx context.Context, f server.Call) error {
+	return publicError(s.node.Manage(ctx, f))
+}
 
-// manage calls f once the node has its state and its machine level. The context of f also ends when
-// the node stops or restarts.
-func (s *Server) manage(ctx context.Context, f func(context.Context, *instance) error) error {
-	if err := s.awaitAgreement(ctx); err != nil {
-		return err
-	}
-	i, err := s.nextInstance(ctx, nil)
-	if err != nil {
-		return err
-	}
+// change is manage for a call that changes the replicated state.
+func (s *Server) change(ctx context.Context, f server.Call) error {
+	return publicError(s.node.Change(ctx, f))
+}
 
-	running, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		_, _ = s.nextInstance(running, i) // returns when the context ends, too
-		cancel()
-	}()
+// manageFollowers is change for the commands about followers.
+func (s *Server) manageFollowers(ctx context.Context, f server.Call) error {
+	return publicError(s.node.ChangeFollowers(ctx, f))
+}
 
-	err = f(running, i)
-
-	// A wrapped context.Canceled does not count: it may be the error of the caller's writer.
-	canceled := errors.Is(err, context.Canceled) && errors.Unwrap(err) == nil
+// publicError replaces the errors of the node's parts by those that programs can test for.
+func publicError(err error) error {
 	switch {
-	case errors.Is(err, node.ErrStopped), canceled:
-		_, stopped := s.nextInstance(ctx, i)
-		return cmp.Or(stopped, errRestarted)
+	case errors.Is(err, ErrStopped): // it wraps the error of Run, which is not about this call
+		return err
 	case errors.Is(err, broker.ErrNotConnected):
 		return ErrNotConnected
 	case errors.Is(err, replicated.ErrUnknown), errors.Is(err, admin.ErrNoQueue),
@@ -59,47 +52,6 @@ func (s *Server) manage(ctx context.Context, f func(context.Context, *instance) 
 	default:
 		return fromBrokerError(err)
 	}
-}
-
-// manageOnMember is manage for what a follower may not do.
-func (s *Server) manageOnMember(ctx context.Context, f func(context.Context, *instance) error) error {
-	i, err := s.nextInstance(ctx, nil)
-	if err != nil {
-		return err
-	}
-	if err := i.onlyOnMembers(); err != nil {
-		return err
-	}
-	return s.manage(ctx, f)
-}
-
-// change is manageOnMember for a function that changes the replicated state. The node first catches
-// up, so that a cut-off node submits nothing. The commands expire with the deadline of ctx. If the
-// call is interrupted, its error says what can still happen.
-func (s *Server) change(ctx context.Context, f func(context.Context, *instance) error) error {
-	outlook := "nothing was changed"
-	err := s.manageOnMember(ctx, func(ctx context.Context, i *instance) error {
-		if err := cmp.Or(i.broker.CatchUp(ctx), ctx.Err()); err != nil {
-			return err
-		}
-
-		if err := i.onlyOnAdministrators(); err != nil {
-			return err
-		}
-
-		ctx = i.broker.WithDeadline(ctx)
-		err := f(ctx, i)
-		outlook = "the change may have been made, or may still be"
-		if timely.Passed(ctx) {
-			outlook = "the change may have been made by now, but cannot be made later"
-		}
-		return err
-	})
-
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrStopped) {
-		return fmt.Errorf("%w; %s", err, outlook)
-	}
-	return err
 }
 
 // ClientState describes a connected client, or the session of a disconnected one.
@@ -114,14 +66,14 @@ type ClientState struct {
 // Clients lists the clients and sessions of the whole cluster by id. It reads 10,000 at a time, so
 // a longer list may miss or repeat some while clients come and go. It fails beyond 500,000.
 func (s *Server) Clients(ctx context.Context) (all []ClientState, err error) {
-	err = s.manage(ctx, func(ctx context.Context, i *instance) error {
+	err = s.manage(ctx, func(ctx context.Context, i *server.Instance) error {
 		q := inspect.ClientQuery{Sort: "clientid", Page: 1, Limit: 10_000, Order: "asc"}
 		for {
 			if err := q.Check(); err != nil {
 				return err
 			}
 
-			page, err := i.cluster.Clients(ctx, &q)
+			page, err := i.Cluster().Clients(ctx, &q)
 			for _, c := range page.Data {
 				address, _ := netip.ParseAddr(c.IPAddress) // zero if there is none
 				all = append(all, ClientState{
@@ -139,6 +91,18 @@ func (s *Server) Clients(ctx context.Context) (all []ClientState, err error) {
 		}
 	})
 	return all, err
+}
+
+// Disconnect closes the connection of a client, whichever node of the cluster it is connected to.
+// Its session stays, and it may connect again.
+func (s *Server) Disconnect(ctx context.Context, clientID string) error {
+	disconnect := func(ctx context.Context, i *server.Instance) error { return i.Broker().Disconnect(ctx, clientID) }
+	for {
+		// If the node has restarted, ask its next instance.
+		if err := s.change(ctx, disconnect); !errors.Is(err, server.ErrRestarted) {
+			return err
+		}
+	}
 }
 
 // Stats has the figures of a node. Its counters begin again when the node restarts itself.
@@ -167,15 +131,15 @@ type Member struct {
 
 // Stats returns the node's figures and the cluster's members. It needs no quorum.
 func (s *Server) Stats(ctx context.Context) (Stats, error) {
-	i, err := s.nextInstance(ctx, nil)
+	i, err := s.node.Running(ctx)
 	if err != nil {
 		return Stats{}, err
 	}
 
-	b := i.broker.Stats()
-	n := i.node.Status()
+	b := i.Broker().Stats()
+	n := i.Node().Status()
 	return Stats{
-		HasUsers:      !i.clusterUsers.Empty(),
+		HasUsers:      !i.Users().Empty(),
 		Clients:       b.Clients,
 		Received:      b.Received,
 		Sent:          b.Delivered,
@@ -185,9 +149,9 @@ func (s *Server) Stats(ctx context.Context) (Stats, error) {
 		Sessions:      n.Machine.Sessions,
 		Retained:      n.Machine.Retained,
 		Quorum:        n.Quorum,
-		Node:          i.number(),
-		Follower:      i.id.Follower,
-		Members: container.Map(i.memberList().Members, func(m admin.Member) Member {
+		Node:          i.Number(),
+		Follower:      i.IsFollower(),
+		Members: container.Map(i.MemberList().Members, func(m admin.Member) Member {
 			return Member{m.Node, m.Address, m.Self, m.Connected, m.Fingerprint}
 		}),
 	}, nil
@@ -216,10 +180,10 @@ func (s *Server) RemovedUsers(ctx context.Context) ([]User, error) {
 func (s *Server) listUsers(
 	ctx context.Context, list func(store *replicated.Store, after string) ([]replicated.Listed, bool),
 ) (all []User, err error) {
-	err = s.manage(ctx, func(_ context.Context, i *instance) error {
+	err = s.manage(ctx, func(_ context.Context, i *server.Instance) error {
 		after := ""
 		for {
-			page, more := list(i.clusterUsers, after)
+			page, more := list(i.Users(), after)
 			for _, u := range page {
 				rules := container.Map(u.Rules, func(r users.Rule) Rule { return Rule(r) })
 				all = append(all, User{
@@ -274,8 +238,8 @@ func (s *Server) SetUser(ctx context.Context, u User) error {
 		return nil
 	}
 
-	return s.change(ctx, func(ctx context.Context, i *instance) error {
-		return i.clusterUsers.Set(ctx, u.Name, change)
+	return s.change(ctx, func(ctx context.Context, i *server.Instance) error {
+		return i.Users().Set(ctx, u.Name, change)
 	})
 }
 
@@ -286,16 +250,16 @@ func (s *Server) SetUser(ctx context.Context, u User) error {
 // warning, and RemovedUsers lacks the name. If there is no room among the removed users, the user
 // loses only its password, and RemoveUser returns an error.
 func (s *Server) RemoveUser(ctx context.Context, name string) error {
-	return s.change(ctx, func(ctx context.Context, i *instance) error {
-		return i.clusterUsers.Remove(ctx, name)
+	return s.change(ctx, func(ctx context.Context, i *server.Instance) error {
+		return i.Users().Remove(ctx, name)
 	})
 }
 
 // ForgetUser drops the rules of a removed user, or returns ErrNotFound. Logins under its name may
 // gain rights.
 func (s *Server) ForgetUser(ctx context.Context, name string) error {
-	return s.change(ctx, func(ctx context.Context, i *instance) error {
-		return i.clusterUsers.Forget(ctx, name)
+	return s.change(ctx, func(ctx context.Context, i *server.Instance) error {
+		return i.Users().Forget(ctx, name)
 	})
 }
 
@@ -362,8 +326,8 @@ type Queue struct {
 
 // Queues lists the work queues by name.
 func (s *Server) Queues(ctx context.Context) (all []Queue, err error) {
-	err = s.manage(ctx, func(_ context.Context, i *instance) error {
-		list, err := i.queues().List()
+	err = s.manage(ctx, func(_ context.Context, i *server.Instance) error {
+		list, err := i.Queues().List()
 		for _, q := range list.Queues {
 			all = append(all, Queue{q.Name, queueSettingsOf(q.QueueSettings), q.Members, q.Waiting, q.InFlight, q.Dead})
 		}
@@ -375,16 +339,16 @@ func (s *Server) Queues(ctx context.Context) (all []Queue, err error) {
 // SetQueue creates a work queue, or changes its settings. Unless AtLimit is "refuse", a full queue
 // drops messages although their publishers get an acknowledgement.
 func (s *Server) SetQueue(ctx context.Context, name string, settings QueueSettings) error {
-	return s.change(ctx, func(ctx context.Context, i *instance) error {
-		return i.queues().Set(ctx, name, settings.forAdmin())
+	return s.change(ctx, func(ctx context.Context, i *server.Instance) error {
+		return i.Queues().Set(ctx, name, settings.forAdmin())
 	})
 }
 
 // RemoveQueue removes a work queue with its messages, or returns ErrNotFound. A name that ends in
 // .dead removes only the dead letters.
 func (s *Server) RemoveQueue(ctx context.Context, name string) error {
-	return s.change(ctx, func(ctx context.Context, i *instance) error {
-		return i.queues().Remove(ctx, name)
+	return s.change(ctx, func(ctx context.Context, i *server.Instance) error {
+		return i.Queues().Remove(ctx, name)
 	})
 }
 
@@ -405,14 +369,12 @@ func (s *Server) ResendDeadLetters(ctx context.Context, name string) (resent, le
 }
 
 func (s *Server) repairQueue(ctx context.Context, cmd command.RepairQueue) (done admin.QueueRepair, err error) {
-	err = s.change(ctx, func(ctx context.Context, i *instance) (err error) {
-		done, err = i.queues().Repair(ctx, cmd)
+	err = s.change(ctx, func(ctx context.Context, i *server.Instance) (err error) {
+		done, err = i.Queues().Repair(ctx, cmd)
 		return err
 	})
 	return done, err
 }
-
-func (i *instance) queues() admin.Queues { return admin.Queues{Host: i.node, Broker: i.broker} }
 
 // BackupOptions says what a backup has besides the cluster's state and the backlog of its bridges.
 type BackupOptions struct {
@@ -422,9 +384,8 @@ type BackupOptions struct {
 // Backup writes a backup of the cluster for `foxmq restore`. It has everything that was
 // acknowledged before the call, which may take some seconds. A node takes one backup at a time.
 func (s *Server) Backup(ctx context.Context, to io.Writer, o BackupOptions) error {
-	return s.manageOnMember(ctx, func(ctx context.Context, i *instance) error {
-		return i.backend.Backup(ctx, admin.BackupParts{Backlog: true, History: o.History}, to)
-	})
+	backup := func(ctx context.Context, i *server.Instance) error { return i.Backup(ctx, to, o.History) }
+	return publicError(s.node.ManageOnMember(ctx, backup))
 }
 
 // PublishAs publishes a message in the name of a client that is connected to this node, and
@@ -445,8 +406,8 @@ func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Pla
 
 	var at broker.Ordered
 	interrupted := false
-	err = s.manage(ctx, func(ctx context.Context, i *instance) (err error) {
-		at, err = i.broker.PublishAs(ctx, clientID, command.Message{
+	err = s.manage(ctx, func(ctx context.Context, i *server.Instance) (err error) {
+		at, err = i.Broker().PublishAs(ctx, clientID, command.Message{
 			Topic:      p.Topic,
 			Payload:    p.Payload,
 			QoS:        p.QoS,
@@ -463,4 +424,125 @@ func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Pla
 		err = fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	return Place(at), err
+}
+
+// Invitation lets any number of nodes join the cluster as followers.
+type Invitation struct {
+	ID string // for Revoke; not a secret
+
+	// Token is the value for Options.Join. Only Invite returns it. Keep it secret: a follower sees
+	// every message, and without trust.toml can speak as any user.
+	Token string
+
+	Valid     bool      // it has neither expired nor been revoked
+	Until     time.Time // zero: until it is revoked
+	Followers int       // how many have joined with it, and were not removed
+
+	Fingerprint string // for [nodes] in trust.toml
+}
+
+func invitations(i *server.Instance) []Invitation {
+	return container.Map(i.Node().Invitations(), func(s node.InvitationStatus) Invitation {
+		return Invitation{
+			ID:          s.ID,
+			Valid:       s.State == "valid",
+			Until:       s.Until,
+			Followers:   s.Followers,
+			Fingerprint: s.Fingerprint,
+		}
+	})
+}
+
+// Invite makes an invitation that lasts for the given time or, with 0, until it is revoked.
+// Followers stay when it expires. It needs machine level 8, and a node that runs alone needs an
+// Options.ClusterAddr that followers can reach.
+func (s *Server) Invite(ctx context.Context, lasts time.Duration) (made Invitation, err error) {
+	err = s.manageFollowers(ctx, func(ctx context.Context, i *server.Instance) error {
+		token, err := i.Invite(ctx, lasts)
+		if err != nil {
+			return err
+		}
+
+		made = container.Find(invitations(i), func(in Invitation) bool { return in.ID == token.Invitation().String() })
+		made.Token, err = token.Encode()
+		return err
+	})
+	return made, err
+}
+
+// Invitations lists the valid invitations and the latest ended ones, oldest first.
+func (s *Server) Invitations(ctx context.Context) (all []Invitation, err error) {
+	err = s.manage(ctx, func(_ context.Context, i *server.Instance) error {
+		all = invitations(i)
+		return nil
+	})
+	return all, err
+}
+
+// Revoke ends an invitation and removes the followers that have joined with it. It returns their
+// number, or ErrNotFound.
+func (s *Server) Revoke(ctx context.Context, id string) (removed int, err error) {
+	err = s.manageFollowers(ctx, func(ctx context.Context, i *server.Instance) (err error) {
+		removed, err = i.Node().Revoke(ctx, id)
+		return err
+	})
+	return removed, err
+}
+
+// Follower is a node that has the whole state and serves clients, but has no vote.
+type Follower struct {
+	Node       int    // its number, from 256
+	Invitation string // the ID of the invitation with which it has joined
+	Alive      bool   // it has started, and the members have not declared it dead since
+	Clients    int
+}
+
+// Followers lists the cluster's followers by number.
+func (s *Server) Followers(ctx context.Context) (all []Follower, err error) {
+	err = s.manage(ctx, func(_ context.Context, i *server.Instance) error {
+		list, err := i.Node().Followers()
+		all = container.Map(list, func(f node.FollowerStatus) Follower {
+			return Follower{Node: f.Number, Invitation: f.Invitation, Alive: f.State == "alive", Clients: f.Clients}
+		})
+		return err
+	})
+	return all, err
+}
+
+// RemoveFollower removes the follower with that number, which stops it, or returns ErrNotFound. It
+// reports whether the follower can join again because its invitation is still valid.
+func (s *Server) RemoveFollower(ctx context.Context, number int) (mayReturn bool, err error) {
+	err = s.manageFollowers(ctx, func(ctx context.Context, i *server.Instance) (err error) {
+		mayReturn, err = i.Node().RemoveFollower(ctx, number)
+		return err
+	})
+	return mayReturn, err
+}
+
+// Unordered lists the filters of the unordered topics.
+func (s *Server) Unordered(ctx context.Context) (filters []string, err error) {
+	err = s.manage(ctx, func(_ context.Context, i *server.Instance) error {
+		filters = i.Node().Unordered().Filters()
+		return nil
+	})
+	return filters, err
+}
+
+// SetUnordered replaces the cluster's list of unordered topics with at most 64 filters. Without a
+// filter, all topics are ordered again.
+//
+// MQTT clients' messages at QoS 0 on these topics go straight to the connected subscribers. The
+// history misses them, and a faulty node can tell subscribers different things. What a Client
+// publishes stays ordered. See docs/reference/semantics.md#unordered-topics.
+func (s *Server) SetUnordered(ctx context.Context, filters ...string) error {
+	list, err := keyvalue.NewUnordered(filters...)
+	if err != nil {
+		return fmt.Errorf("foxmq: %w", err)
+	}
+
+	return s.change(ctx, func(ctx context.Context, i *server.Instance) error {
+		// The node logs missing routes as problems.
+		_, err := i.Unordered().Set(ctx, list)
+		return err
+	})
 }

@@ -392,8 +392,6 @@ type Options struct {
 	disk func(*store.Store) node.Disk // wraps the store in a benchmark; nil otherwise
 }
 
-func (o *Options) refusesUnlisted() bool { return o.UnlistedNames == "refuse" }
-
 // messageOverhead is the largest number of bytes that the limits on queued and pending messages add
 // to the size of each message.
 const messageOverhead = 320
@@ -416,6 +414,12 @@ func (o *Options) resolve() error {
 	// A program may have chosen another address after Load.
 	o.AdminFallback = o.AdminFallback && o.AdminAddr == admin.DefaultAddr
 	return o.checkConsistency()
+}
+
+func defaultOptions() *Options {
+	var defaults Options
+	_ = defaults.resolve() // the defaults are valid
+	return &defaults
 }
 
 // checkConsistency checks the rules that involve several fields, or that a tag cannot express.

@@ -17,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/limit"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
 // A setting or a file is idle if it is accepted, but has no effect or not the one that it suggests.
@@ -187,4 +188,19 @@ func isSameFile(a, b string) bool {
 	first, firstErr := os.Stat(a)
 	second, secondErr := os.Stat(b)
 	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
+}
+
+// warnOfBuffers warns of the buffers that the operator has set too high for the node's memory. Their
+// defaults are fitted to it by settings.updateBroker.
+func (o *Options) warnOfBuffers(limit memory.Limit, log *zap.Logger) {
+	defaults := defaultOptions()
+	least := leastBuffer(o.MaxPacketSize)
+	check := func(name string, value, usual int) {
+		if value != usual && value > limit.Fit(value, 4, least) {
+			log.Warn(name+" is more than a quarter of the node's memory, which may run out",
+				zap.Int64("memory", limit.Bytes), zap.String("hint", "leave it unset, and it is fitted to the memory"))
+		}
+	}
+	check("max-queued-bytes-total", o.MaxQueuedBytesTotal, defaults.MaxQueuedBytesTotal)
+	check("max-pending-bytes", o.MaxPendingBytes, defaults.MaxPendingBytes)
 }

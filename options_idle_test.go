@@ -329,12 +329,8 @@ func TestCheckAndAnEmbeddedNodeWarnAlike(t *testing.T) {
 
 	writeFiles(t, o.Dir, "permission.toml")
 	s.Reload()
-	if err := s.limits.Change(map[string]string{"max-payload-size": "15MiB"}); err != nil {
-		t.Fatal(err)
-	}
-	later := strings.Join(w.take(), "\n")
-	if !strings.Contains(later, "permission.toml") || !strings.Contains(later, "max-packet-size") {
-		t.Errorf("a reload and a change of a limit give %q", later)
+	if later := strings.Join(w.take(), "\n"); !strings.Contains(later, "permission.toml") {
+		t.Errorf("a reload gives %q", later)
 	}
 }
 

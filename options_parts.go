@@ -1,140 +1,148 @@
 package foxmq
 
 import (
-	"fmt"
-	"sync"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/listener"
-	"github.com/foxmq/foxmq/internal/node/txpool"
-	"github.com/foxmq/foxmq/internal/util/memory"
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
+	"github.com/foxmq/foxmq/internal/login"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/node/backup/schedule"
+	"github.com/foxmq/foxmq/internal/node/liveness"
+	"github.com/foxmq/foxmq/internal/node/trustvote"
+	"github.com/foxmq/foxmq/internal/server"
+	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// limits holds the options, including the changes that operators make while the server runs. It is
-// kept when the node restarts within the process.
-type limits struct {
-	log *zap.Logger
+// parts translates resolved options for package server. Each setting goes straight into the
+// configuration of the part that it concerns.
+func (o *Options) parts() server.Config {
+	log := logging.Zap(o.Logger)
 
-	mu      sync.Mutex
-	started Options        // the options at the server's start; guarded by mu
-	now     Options        // the options with operators' changes; guarded by mu
-	broker  *broker.Broker // the broker of the latest instance; guarded by mu
-	pool    *txpool.Pool   // its pool; guarded by mu
+	return server.Config{
+		Log:      log,
+		Settings: newSettings(*o, log),
 
-	memory memory.Limit // guarded by mu
-	packet int          // the highest max-packet-size so far, which connected clients may still use; guarded by mu
-}
+		Identity:  o.identityConfig(),
+		Store:     o.storeConfig(),
+		Node:      o.nodeConfig(),
+		Liveness:  liveness.Config{NodeTimeout: o.NodeTimeout, QuorumTimeout: o.QuorumTimeout},
+		Trust:     trustvote.Config{Required: o.RequireTrust},
+		Backups:   schedule.Config{Dir: o.BackupDir, Every: o.BackupEvery, Keep: o.BackupKeep},
+		History:   history.Settings{Keep: o.KeepStream, Except: o.KeepStreamExcept},
+		Listeners: o.listenerConfig(log),
+		Guard:     iplimit.Config{MaxConnections: o.MaxConnectionsPerAddress, BanAfter: o.BanAfter, BanTime: o.BanTime},
+		Logins:    o.loginConfig(),
+		Broker:    o.brokerConfig(),
 
-// apply sets the current limits in the broker of a new instance.
-func (l *limits) apply(started *Options, b *broker.Broker, pool *txpool.Pool, limit memory.Limit) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+		Dir:             o.Dir,
+		SourcesFile:     o.SourcesFile,
+		Limits:          o.Limits,
+		Topics:          topic.Settings{EMQX: o.EMQXTopics, Sparkplug: o.Sparkplug, NoStatistics: o.SysInterval == 0},
+		ClusterAddr:     o.ClusterAddr,
+		ServerReference: o.ServerReference,
+		SameAccess:      o.SameAccess,
+		MaxMemory:       o.MaxMemory,
+		SyncInterval:    o.SyncInterval,
+		AdminFallback:   o.AdminFallback,
+		AdminToken:      o.AdminToken,
+		AdminTokenFile:  o.AdminTokenFile,
 
-	if l.broker == nil { // the first instance
-		l.started = *started
-		l.now = *started
+		WrapDisk: o.disk,
 	}
-	l.broker = b
-	l.pool = pool
-	l.memory = limit
-	l.updateBroker()
 }
 
-// setMemory fits the broker's buffers to a new memory limit.
-func (l *limits) setMemory(limit memory.Limit) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.memory = limit
-	l.updateBroker()
-}
-
-// updateBroker gives the broker the options, with buffers that fit the memory. The caller holds mu.
-func (l *limits) updateBroker() {
-	l.packet = max(l.packet, l.now.MaxPacketSize)
-	if usual := defaultOptions().MaxQueuedBytesTotal; l.started.MaxQueuedBytesTotal == usual {
-		l.now.MaxQueuedBytesTotal = l.memory.Fit(usual, queuedPart, leastBuffer(l.packet))
+func (o *Options) identityConfig() identity.Config {
+	return identity.Config{
+		DataDir:       o.DataDir,
+		SecretKeyFile: o.SecretKeyFile,
+		SecretKey:     o.SecretKey,
+		Join:          o.Join,
+		JoinFile:      o.JoinFile,
 	}
-	if usual := defaultOptions().MaxPendingBytes; l.started.MaxPendingBytes == usual {
-		l.now.MaxPendingBytes = l.memory.Fit(usual, pendingPart, leastBuffer(l.packet))
-		l.pool.Limit(l.now.MaxPendingBytes)
-	}
-
-	var c broker.Config
-	l.now.configureBroker(&c)
-	c.MaxIncomingBytes = l.memory.Fit(broker.DefaultIncomingBytes, incomingPart, 4*l.packet)
-	l.broker.SetLimits(c.Limits)
 }
 
-func (l *limits) options() Options {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.now
+func (o *Options) storeConfig() store.Config {
+	durability := store.Flush
+	if o.Durability == "sync" {
+		durability = store.Sync
+	}
+	return store.Config{Durability: durability, MaxBytes: o.MaxDisk, FlushInterval: max(o.Linger, o.SyncInterval)}
 }
 
-// List implements admin.Settings.
-func (l *limits) List() map[string]config.Live {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return config.ListLive(&l.now, &l.started)
+func (o *Options) nodeConfig() node.Config {
+	return node.Config{
+		PoolBytes:   o.MaxPendingBytes,
+		Linger:      o.Linger,
+		NodeTimeout: o.NodeTimeout,
+		RiseAfter:   o.levelDelay(),
+		Syncs:       o.Durability == "sync",
+	}
 }
 
-// Change implements admin.Settings.
-func (l *limits) Change(values map[string]string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	// The fitted buffers grow with max-packet-size, so they must not limit it.
-	next := l.now
-	next.MaxPendingBytes = l.started.MaxPendingBytes
-	next.MaxQueuedBytesTotal = l.started.MaxQueuedBytesTotal
-
-	if err := config.ChangeLive(&next, values); err != nil {
-		return err
+// levelDelay returns how long the cluster waits before it rises to a machine level that all members
+// support; 0: it never rises.
+func (o *Options) levelDelay() time.Duration {
+	if o.HoldLevel {
+		return 0
 	}
-	if most := listener.ConnectionLimit(next.MaxConnections, zap.NewNop()); most < next.MaxConnections {
-		return fmt.Errorf("max-connections: the limit of open files (ulimit -n) leaves room for %d", most)
-	}
-	if err := next.checkConsistency(); err != nil {
-		return err
-	}
-
-	logWarnings(l.log, next.idleLimits())
-	l.now = next
-	l.updateBroker()
-	return nil
+	return o.LevelDelay
 }
 
-func (o *Options) configureBroker(c *broker.Config) {
-	c.BindClientIDs = o.BindClientIDs
-	c.DropDenied = o.DeniedPublish == "drop"
-	c.IgnoreDenied = o.DeniedSubscribe == "ignore"
-	c.StrictText = o.StrictText
-	c.EMQXTopics = o.EMQXTopics
-	c.Sparkplug = o.Sparkplug
-	c.SysInterval = o.SysInterval
-	c.ConnectTimeout = o.ConnectTimeout
-	c.MaxConnections = o.MaxConnections
-	c.MaxConnectionsPerUser = o.MaxConnectionsPerUser
-	c.MaxKeepAlive = o.MaxKeepAlive
-	c.MaxSessionExpiry = o.MaxSessionExpiry
-	c.MaxPacketSize = o.MaxPacketSize
-	c.MaxPayloadSize = o.MaxPayloadSize
-	c.MaxTopicLength = o.MaxTopicLength
-	c.MaxTopicLevels = o.MaxTopicLevels
-	c.MaxSubscriptions = o.MaxSubscriptions
-	c.MaxSubscriptionBytes = o.MaxSubscriptionBytes
-	c.MaxPublishRate = o.MaxPublishRate
-	c.MaxPublishBytes = o.MaxPublishBytes
-	c.MaxInflight = o.MaxInflight
-	c.SendMaximum = o.MaxInflightOut
-	c.MaxTopicAliases = o.MaxTopicAliases
-	c.MaxQueuedMessages = o.MaxQueuedMessages
-	c.MaxQueuedBytes = o.MaxQueuedBytes
-	c.MaxQueuedBytesTotal = o.MaxQueuedBytesTotal
+func (o *Options) loginConfig() login.Config {
+	return login.Config{
+		RequirePermissions: o.RequirePermissions,
+		CertifiesUsers:     o.TLSUsernameFromCert && (o.MQTTS || o.QUIC),
+		RefusesUnlisted:    o.UnlistedNames == "refuse",
+		AllowAnonymous:     o.AllowAnonymousLogin,
+		Silent:             o.SilentConnectErrors,
+		SourcesTimeout:     o.ConnectTimeout,
+	}
+}
+
+func (o *Options) brokerConfig() broker.Fixed {
+	return broker.Fixed{
+		BindClientIDs:      o.BindClientIDs,
+		DropDenied:         o.DeniedPublish == "drop",
+		IgnoreDenied:       o.DeniedSubscribe == "ignore",
+		StrictText:         o.StrictText,
+		EMQXTopics:         o.EMQXTopics,
+		Sparkplug:          o.Sparkplug,
+		SysInterval:        o.SysInterval,
+		ConnectTimeout:     o.ConnectTimeout,
+		StallDispatchLocal: o.StallDispatch == "local",
+	}
+}
+
+func (o *Options) brokerLimits() broker.Limits {
+	return broker.Limits{
+		MaxConnections:        o.MaxConnections,
+		MaxConnectionsPerUser: o.MaxConnectionsPerUser,
+		MaxKeepAlive:          o.MaxKeepAlive,
+		MaxSessionExpiry:      o.MaxSessionExpiry,
+		MaxPacketSize:         o.MaxPacketSize,
+		MaxPayloadSize:        o.MaxPayloadSize,
+		MaxTopicLength:        o.MaxTopicLength,
+		MaxTopicLevels:        o.MaxTopicLevels,
+		MaxSubscriptions:      o.MaxSubscriptions,
+		MaxSubscriptionBytes:  o.MaxSubscriptionBytes,
+		MaxPublishRate:        o.MaxPublishRate,
+		MaxPublishBytes:       o.MaxPublishBytes,
+		MaxInflight:           o.MaxInflight,
+		SendMaximum:           o.MaxInflightOut,
+		MaxTopicAliases:       o.MaxTopicAliases,
+		MaxQueuedMessages:     o.MaxQueuedMessages,
+		MaxQueuedBytes:        o.MaxQueuedBytes,
+		MaxQueuedBytesTotal:   o.MaxQueuedBytesTotal,
+	}
 }
 
 func (o *Options) listenerConfig(log *zap.Logger) listener.Config {

@@ -1,6 +1,8 @@
 package foxmq
 
 import (
+	"errors"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -16,8 +18,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
-	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -291,36 +293,107 @@ func TestExamplesLoad(t *testing.T) {
 	}
 }
 
-// TestEveryOptionIsUsed fails for a field of Options that is declared, and perhaps validated, but
-// passed on to nothing.
-func TestEveryOptionIsUsed(t *testing.T) {
-	paths, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	used := map[string]bool{}
-	for _, path := range append(paths, "cmd/foxmq/internal/nodecmd/run.go") { // which uses LogFormat
-		if strings.HasSuffix(path, "_test.go") || path == "config_idle.go" { // which only warns
-			continue
+// parseSources returns the files that match the patterns, without tests.
+func parseSources(t *testing.T, patterns ...string) (files []*ast.File) {
+	t.Helper()
+	for _, pattern := range patterns {
+		paths, _ := filepath.Glob(pattern)
+		if len(paths) == 0 {
+			t.Fatalf("no file matches %s", pattern)
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		ast.Inspect(file, func(n ast.Node) bool {
-			if s, ok := n.(*ast.SelectorExpr); ok &&
-				(types.ExprString(s.X) == "o" || strings.HasSuffix(types.ExprString(s.X), ".options")) {
-				used[s.Sel.Name] = true
+
+		for _, path := range paths {
+			if strings.HasSuffix(path, "_test.go") {
+				continue
 			}
-			f, ok := n.(*ast.FuncDecl)
-			return !ok || f.Name.Name != "checkConsistency"
-		})
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+// selectorsRead returns each x.y whose value the files use.
+func selectorsRead(files []*ast.File) (read []*ast.SelectorExpr) {
+	assigned := map[ast.Expr]bool{}
+	for _, file := range files {
+		for n := range ast.Preorder(file) {
+			switch n := n.(type) {
+			case *ast.AssignStmt:
+				for _, left := range n.Lhs {
+					assigned[left] = true
+				}
+			case *ast.SelectorExpr:
+				if !assigned[n] {
+					read = append(read, n)
+				}
+			}
+		}
+	}
+	return read
+}
+
+// TestEveryOptionIsUsed fails for a field of Options that is declared, and perhaps validated, but
+// passed on to nothing, or only to a field that nothing reads.
+func TestEveryOptionIsUsed(t *testing.T) {
+	// New takes the hooks, and the daemon the format of the log.
+	files := parseSources(t, "options_parts.go", "server.go", "cmd/foxmq/internal/nodecmd/run.go")
+	used := map[string]bool{}
+	for _, s := range selectorsRead(files) {
+		if types.ExprString(s.X) == "o" {
+			used[s.Sel.Name] = true
+		}
 	}
 	for f := range reflect.TypeFor[Options]().Fields() {
 		if !used[f.Name] {
 			t.Errorf("nothing uses Options.%s", f.Name)
 		}
 	}
+
+	copies := copiedFields(files[0])
+	if len(copies) < 10 {
+		t.Fatalf("the settings go to only %d packages: has the translation moved?", len(copies))
+	}
+	for folder, fields := range copies {
+		readers := []string{folder + "/*.go"}
+		if folder == "internal/mqtt/topic" { // its Settings are for the rules of users, too
+			readers = append(readers, "internal/users/*.go")
+		}
+
+		read := selectorsRead(parseSources(t, readers...))
+		for _, field := range fields {
+			if !slices.ContainsFunc(read, func(s *ast.SelectorExpr) bool { return s.Sel.Name == field }) {
+				t.Errorf("%s gets %s, but never reads it", folder, field)
+			}
+		}
+	}
+}
+
+// copiedFields returns the fields that a file sets in other packages' structs, by the package's folder.
+func copiedFields(file *ast.File) map[string][]string {
+	folders := map[string]string{}
+	for _, spec := range file.Imports {
+		folder := strings.TrimPrefix(strings.Trim(spec.Path.Value, `"`), "github.com/foxmq/foxmq/")
+		folders[filepath.Base(folder)] = folder
+	}
+
+	fields := map[string][]string{}
+	for n := range ast.Preorder(file) {
+		literal, ok := n.(*ast.CompositeLit)
+		if !ok {
+			continue
+		}
+
+		name, _, _ := strings.Cut(types.ExprString(literal.Type), ".")
+		for _, element := range literal.Elts {
+			key := types.ExprString(element.(*ast.KeyValueExpr).Key)
+			fields[folders[name]] = append(fields[folders[name]], key)
+		}
+	}
+	return fields
 }
 
 // TestSettingsReachTheirFields sets one setting at a time, and expects it in the field of the
@@ -334,10 +407,12 @@ func TestSettingsReachTheirFields(t *testing.T) {
 
 		// It may conflict with a default.
 		o, _ := load(t, source{args: []string{"--" + f.Tag.Get("flag") + "=" + another(f.Tag, f.Type)}})
-		var b broker.Config
-		o.configureBroker(&b)
+		parts := o.parts()
 		want := reflect.ValueOf(o).FieldByIndex(f.Index)
-		for _, config := range []any{b.Fixed, b.Limits, o.listenerConfig(nil), o.statusLimits()} {
+		for _, config := range []any{
+			parts, parts.Identity, parts.Liveness, parts.Listeners, parts.Logins, parts.Broker,
+			o.brokerLimits(), o.statusLimits(),
+		} {
 			if got := reflect.ValueOf(config).FieldByName(f.Name); got.IsValid() {
 				if found++; !reflect.DeepEqual(got.Interface(), want.Interface()) {
 					t.Errorf("%T.%s is %v, want %v", config, f.Name, got, want)
@@ -345,7 +420,38 @@ func TestSettingsReachTheirFields(t *testing.T) {
 			}
 		}
 	}
-	if found < 47 {
+	if found < 67 {
 		t.Errorf("only %d fields have the name of a setting: check the renamed ones here", found)
+	}
+}
+
+func TestSettingsReachFieldsOfOtherNames(t *testing.T) {
+	o, err := load(t, source{args: strings.Fields(`--durability sync --max-disk 1GiB --linger 200ms --sync-interval 3s
+		--max-pending-bytes 50MiB --level-delay 4s --require-trust --backup-dir b --backup-every 5s --backup-keep 6
+		--keep-stream 1h --keep-stream-except a --max-connections-per-address 7 --unlisted-names refuse
+		--allow-anonymous-login --silent-connect-errors --connect-timeout 8s --denied-publish drop
+		--denied-subscribe ignore --stall-dispatch local --max-inflight-out 9 --emqx-topics --sys-interval 0
+		--node-timeout 2s`)})
+	if err := errors.Join(err, o.resolve()); err != nil {
+		t.Fatal(err)
+	}
+
+	p := o.parts()
+	got := fmt.Sprintln(p.Store.Durability == store.Sync, p.Store.MaxBytes>>20, p.Store.FlushInterval) +
+		fmt.Sprintln(p.Node.Syncs, p.Node.PoolBytes>>20, p.Node.RiseAfter, p.Node.Linger, p.Node.NodeTimeout) +
+		fmt.Sprintln(p.Backups.Dir, p.Backups.Every, p.Backups.Keep, p.History.Keep, p.History.Except) +
+		fmt.Sprintln(p.Guard.MaxConnections, p.Logins.SourcesTimeout, o.brokerLimits().SendMaximum) +
+		fmt.Sprintln(p.Logins.RefusesUnlisted, p.Logins.AllowAnonymous, p.Logins.Silent, p.Trust.Required) +
+		fmt.Sprintln(p.Broker.DropDenied, p.Broker.IgnoreDenied, p.Broker.StallDispatchLocal) +
+		fmt.Sprintln(p.Topics.EMQX, p.Topics.Sparkplug, p.Topics.NoStatistics)
+	const want = "true 1024 3s\n" +
+		"true 50 4s 200ms 2s\n" +
+		"b 5s 6 1h [a]\n" +
+		"7 8s 9\n" +
+		"true true true true\n" +
+		"true true true\n" +
+		"true false true\n"
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

@@ -1,4 +1,4 @@
-package foxmq_test
+package server_test
 
 import (
 	"context"
@@ -62,7 +62,7 @@ func TestADurableSubscriptionIsNotDoneBeforeItsAcknowledgementIsOrdered(t *testi
 	m := expect("1")
 
 	held, release := context.WithCancel(t.Context())
-	cluster.Server(0).HoldApplier(held.Done())
+	inside(cluster.Server(0)).HoldApplier(held.Done())
 	m.Ack()
 	s.Close()
 	time.AfterFunc(100*time.Millisecond, release)
@@ -90,7 +90,7 @@ func TestADialledClientLeavesANodeThatOrdersNothing(t *testing.T) {
 	held := make(chan struct{})
 	release := sync.OnceFunc(func() { close(held) })
 	defer release()
-	cluster.Server(3).HoldApplier(held)
+	inside(cluster.Server(3)).HoldApplier(held)
 
 	var read sync.WaitGroup
 	read.Go(func() {
@@ -115,7 +115,7 @@ func TestUpdateDropsStoredInstructions(t *testing.T) {
 	t.Parallel()
 	cluster, ctx := foxmqtest.Start(t, 1), kit.Context(t)
 	stored := mqtt.UserProperties(nil).Add("foxmq-delay", "1h").Add("unit", "m").Add("foxmq-if", "absent")
-	kit.Must(t, cluster.Server(0).PublishUnchecked(ctx, command.Message{
+	kit.Must(t, inside(cluster.Server(0)).PublishUnchecked(ctx, command.Message{
 		Topic: "a", Payload: []byte("1"), Properties: stored, Retain: true,
 	}))
 

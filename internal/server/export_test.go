@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -43,3 +43,6 @@ func (s *Server) Status() status.Status {
 	i, _, _ := s.instance()
 	return i.monitor.Status()
 }
+
+// Settings returns the settings that operators can change.
+func (s *Server) Settings() Settings { return s.config.Settings }

@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -50,11 +50,11 @@ import (
 // wills now, and not only when this node starts again.
 const drainTimeout = 5 * time.Second
 
-// instance holds the parts of a node, which start and stop together. A Server has a new instance
+// Instance holds the parts of a node, which start and stop together. A Server has a new instance
 // after each internal restart. The files wire_*.go create the parts and connect them.
-type instance struct {
+type Instance struct {
 	server  *Server
-	options *Options
+	config  *Config
 	log     *zap.Logger
 	id      *identity.Identity
 	machine platform.Platform
@@ -105,20 +105,14 @@ type instance struct {
 }
 
 // open opens the data directory and creates the parts. After an error nothing is open.
-func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instance, error) {
-	i := &instance{server: s, options: &s.options, log: s.log, id: id, machine: machine, sources: s.sources}
+func (s *Server) open(id *identity.Identity, machine platform.Platform) (*Instance, error) {
+	i := &Instance{server: s, config: &s.config, log: s.log, id: id, machine: machine, sources: s.sources}
 	i.running, i.stopped = context.WithCancel(context.Background())
 	i.saves = files.NewRetrier(i.log)
 	id.Saves = i.saves
 	i.digests = access.NewDigester(i.accessContent)
-	i.memory = memory.NewGauge(i.options.memoryLimit(machine))
-	i.guard = iplimit.New(iplimit.Config{
-		MaxConnections: i.options.MaxConnectionsPerAddress,
-		BanAfter:       i.options.BanAfter,
-		BanTime:        i.options.BanTime,
-		Repeats:        &i.repeats,
-		Log:            i.log.Named("mqtt::guard"),
-	})
+	i.memory = memory.NewGauge(i.config.memoryLimit(machine))
+	i.guard = i.newGuard()
 
 	err := i.checkBackupDir()
 	if err != nil {
@@ -151,17 +145,23 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 	return i, nil
 }
 
-func (i *instance) warnAlone() {
+func (i *Instance) newGuard() *iplimit.Guard {
+	c := i.config.Guard
+	c.Repeats = &i.repeats
+	c.Log = i.log.Named("mqtt::guard")
+	return iplimit.New(c)
+}
+
+func (i *Instance) warnAlone() {
 	if i.id.Alone && (i.id.Founding == nil || !i.id.Peers()) {
-		i.log.Warn("no address book, this node is alone", zap.String("config_dir", i.options.Dir))
+		i.log.Warn("no address book, this node is alone", zap.String("config_dir", i.config.Dir))
 	}
 }
 
 // connectParts creates the node, the gossip transport, the broker and the parts around them, and
 // connects them to each other.
-func (i *instance) connectParts() error {
+func (i *Instance) connectParts() error {
 	id := i.id
-	expected, proposed := id.Expected()
 	i.gossip = peers.New(id, i.log)
 	now := clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock"), ReadMachine: i.machine.Clock})
 	i.history = i.openHistory(now.Reached)
@@ -174,43 +174,7 @@ func (i *instance) connectParts() error {
 	}
 	i.revoked.Saves = i.saves
 
-	i.node, err = node.NewHost(node.Config{
-		Self:        -1,
-		Follower:    i.followerNumber(),
-		Token:       i.followerToken(),
-		HostName:    i.machine.HostName,
-		Keys:        id.Founding.Keys(),
-		Key:         id.Key,
-		Domain:      id.Founding.Domain(),
-		Expected:    expected,
-		Proposed:    proposed,
-		Disk:        i.disk(),
-		Past:        i.lostDataDir(),
-		PoolBytes:   i.options.MaxPendingBytes,
-		Linger:      i.options.Linger,
-		Memory:      i.memory,
-		NodeTimeout: i.options.NodeTimeout,
-		Logger:      i.log.Named("node"),
-		RiseAfter:   i.levelDelay(),
-		Risen:       i.levelRaised,
-		KeyInUse:    i.keyInUse,
-		Prove:       id.Peers() || expected.Number > 1,
-		Syncs:       i.options.Durability == "sync",
-		Highest:     i.machine.Level,
-		Pokes:       i.machine.Pokes,
-		Clock:       now,
-		History:     streamRecords{i.history, i},
-		Report:      i.report,
-
-		Unusable:    i.server.replacing.unusable,
-		Outvoted:    i.server.replacing.outvoted,
-		ReplaceFrom: i.server.replacing.from,
-		Dismiss:     func() { i.broker.Dismiss(true) }, // the broker is created later
-
-		Withholds:        i.withholds,
-		FollowersChanged: i.revoked.Changed,
-		CheckpointPause:  syncsPerCheckpoint * i.options.SyncInterval,
-	}, i.gossip)
+	i.node, err = node.NewHost(i.nodeConfig(now), i.gossip)
 	if err != nil {
 		return err
 	}
@@ -241,7 +205,7 @@ func (i *instance) connectParts() error {
 	i.bridges = i.newBridges(time.Unix(0, now.Time()).Add(now.SetBack()))
 	i.liveness = i.newLiveness()
 	i.backups = i.newBackups()
-	i.server.limits.apply(i.options, i.broker, i.node.Pool(), i.memory.Limit())
+	i.config.Settings.Apply(i.broker, i.node.Pool(), i.memory.Limit())
 	i.createAdminParts()
 
 	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.backend.MemberList().Members)),
@@ -250,8 +214,8 @@ func (i *instance) connectParts() error {
 }
 
 // listenerConfig returns the part of the listeners' configuration that needs no running node.
-func (i *instance) listenerConfig() listener.Config {
-	c := i.options.listenerConfig(i.log)
+func (i *Instance) listenerConfig() listener.Config {
+	c := i.config.Listeners
 	c.Key = i.id.Key
 	c.KeyDir = i.id.KeyDir
 	c.Node = i.id.Self
@@ -259,7 +223,7 @@ func (i *instance) listenerConfig() listener.Config {
 }
 
 // listen opens the listeners, so that an address in use is an error before anything runs.
-func (i *instance) listen() error {
+func (i *Instance) listen() error {
 	c := i.listenerConfig()
 	c.Guard = i.guard
 	c.Saves = i.saves
@@ -274,7 +238,7 @@ func (i *instance) listen() error {
 		return err
 	}
 
-	if i.options.AdminAddr != "" {
+	if i.config.Listeners.AdminAddr != "" {
 		i.admin, err = i.openAdmin()
 		if err != nil {
 			i.listeners.Close()
@@ -290,7 +254,7 @@ func (i *instance) listen() error {
 // has applied its pending transactions, or after drainTimeout. If the node is still restoring its
 // state from disk, it has no pending transactions and its clients are blocked on it, so all parts
 // stop at once.
-func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
+func (i *Instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group, groupCtx := errgroup.WithContext(context.WithoutCancel(ctx))
 	core, stopCore := context.WithCancel(groupCtx)
 	defer stopCore()
@@ -360,7 +324,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 }
 
 // runListeners runs the admin listener, and the background work of all listeners, until ctx ends.
-func (i *instance) runListeners(ctx context.Context, group *errgroup.Group) {
+func (i *Instance) runListeners(ctx context.Context, group *errgroup.Group) {
 	if i.admin != nil {
 		group.Go(func() error {
 			defer tokens.RemoveAddr(i.id.DataDir)
@@ -372,7 +336,7 @@ func (i *instance) runListeners(ctx context.Context, group *errgroup.Group) {
 }
 
 // reload reads the configuration files again.
-func (i *instance) reload() {
+func (i *Instance) reload() {
 	i.listeners.Reload(i.running)
 	i.users.Reload(i.running)
 	i.sources.Reload(i.running)
@@ -385,7 +349,7 @@ func (i *instance) reload() {
 }
 
 // updateAddresses applies the addresses of a changed address book.
-func (i *instance) updateAddresses() error {
+func (i *Instance) updateAddresses() error {
 	if err := saveIdentity(i.store, i.id); err != nil {
 		return err
 	}

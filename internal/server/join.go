@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/follower"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/join"
 	"github.com/foxmq/foxmq/internal/node"
@@ -68,7 +69,7 @@ func (s *Server) joinAgain(ctx context.Context, id *identity.Identity, cause err
 	return id.Admit(a.Number, a.Founding, a.List)
 }
 
-var errFollowerRemoved = hint.With(fmt.Errorf("%w, or its invitation was revoked", ErrRemoved),
+var errFollowerRemoved = hint.With(fmt.Errorf("%w, or its invitation was revoked", membership.ErrRemoved),
 	"it can join again with a valid token: --join")
 
 // prepareFollowerRestart is prepareRestart for a follower.

@@ -1,4 +1,4 @@
-package foxmq_test
+package server_test
 
 import (
 	"errors"
@@ -34,7 +34,7 @@ func TestStuckApplierHoldsUpNobody(t *testing.T) {
 	held := make(chan struct{})
 	release := sync.OnceFunc(func() { close(held) })
 	defer release()
-	c.Server(3).HoldApplier(held)
+	inside(c.Server(3)).HoldApplier(held)
 	go reader.Subscribe(t.Context(), "other", 0)
 	for job := range jobs {
 		kit.Publish(t, healthy, "jobs", strconv.Itoa(job), 1, false)
@@ -69,7 +69,7 @@ func TestStuckApplierLosesItsClientsInAnIdleCluster(t *testing.T) {
 
 	held := make(chan struct{})
 	defer close(held)
-	c.Server(3).HoldApplier(held)
+	inside(c.Server(3)).HoldApplier(held)
 	go reader.Subscribe(t.Context(), "other", 0)
 	kit.Await(t, "the client to be closed", func() bool { return reader.Err() != nil })
 }

@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -63,11 +63,11 @@ func (s *Server) standBack(ctx context.Context, id *identity.Identity) error {
 // answerWhileReplaced serves the health checks, the status and the metrics until ctx ends, so that
 // operators see why the follower does nothing else.
 func (s *Server) answerWhileReplaced(ctx context.Context, id *identity.Identity) (err error) {
-	if s.options.AdminAddr == "" {
+	if s.config.Listeners.AdminAddr == "" {
 		return nil
 	}
 
-	i := &instance{server: s, options: &s.options, log: s.log, id: id}
+	i := &Instance{server: s, config: &s.config, log: s.log, id: id}
 	i.listeners, err = listener.OpenCertificates(i.listenerConfig())
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (s *Server) answerWhileReplaced(ctx context.Context, id *identity.Identity)
 	number := id.Self
 	read := func() status.Status { return status.Displaced(number, join.ReplacedCause, join.ReplacedRemedy) }
 	i.admin, err = i.listenAdmin(admin.Config{
-		Addr:    s.options.AdminAddr,
+		Addr:    s.config.Listeners.AdminAddr,
 		Network: platform.From(ctx).Network,
 		Node:    replacedNode{},
 		Logger:  s.log.Named("admin"),

@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/node"
@@ -68,7 +69,7 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 	case id.Peers() && isBadData(err):
 		err := s.setAside(id.DataDir, err)
 		return err == nil, err
-	case errors.Is(err, ErrRemoved):
+	case errors.Is(err, membership.ErrRemoved):
 		if err := id.EraseKey(); err != nil {
 			s.log.Warn("cannot erase this node's key; erase it and all copies", zap.Error(err))
 		}

@@ -1,4 +1,4 @@
-package foxmq
+package server_test
 
 import (
 	"flag"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -23,25 +24,24 @@ func TestRemovingManySessions(t *testing.T) {
 	}
 	const token = "the-token-of-the-operator"
 	ctx := t.Context()
-	s, err := New(Options{AdminAddr: "127.0.0.1:0", AdminToken: token})
+	s, err := foxmq.New(foxmq.Options{AdminAddr: "127.0.0.1:0", AdminToken: token})
 	kit.Must(t, err)
 	ended := make(chan error)
 	go func() { ended <- s.Run(ctx) }()
 	t.Cleanup(func() { kit.Must(t, <-ended) })
-	kit.Must(t, s.Ready(kit.Context(t)))
 
-	i, _, _ := s.instance()
-	kit.Await(t, "the level", func() bool { _, ok := i.node.Announcement(); return ok })
+	i := readyInstance(t, s)
+	kit.Await(t, "the level", func() bool { _, ok := i.Node().Announcement(); return ok })
 	var commands []command.Command
 	for n := range uint64(*manySessions) {
 		connect := &command.Connect{Connection: 1000 + n, ClientID: fmt.Sprint(n), Expiry: command.Never}
 		commands = append(commands, connect, &command.End{Connection: connect.Connection})
 	}
 	for batch := range slices.Chunk(commands, 8192) {
-		_, err := i.broker.Order(ctx, fair.Key{}, batch...)
+		_, err := i.Broker().Order(ctx, fair.Key{}, batch...)
 		kit.Must(t, err)
 	}
-	kit.Must(t, i.node.OfferMemory(ctx, 1))
+	kit.Must(t, i.Node().OfferMemory(ctx, 1))
 
 	access := apiclient.Access{Token: token}
 	node := access.Client(s.Addr("admin").String())

@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -12,17 +12,19 @@ import (
 )
 
 // accessContent returns the settings and files by which this node keeps clients out.
-func (i *instance) accessContent() access.Content {
-	o := i.options
+func (i *Instance) accessContent() access.Content {
+	c := i.config
+	certificates := access.Switches(
+		c.Listeners.TLSRequireClientCert, c.Listeners.TLSUsernameFromCert, c.Listeners.TLSRequireCRL)
 	files := i.users.Files()
 	content := access.Content{
 		access.Permissions:         files.Permissions,
 		access.Rules:               i.users.AccessRules(),
-		access.BindClientIDs:       access.Switches(o.BindClientIDs),
+		access.BindClientIDs:       access.Switches(c.Broker.BindClientIDs),
 		access.AnonymousLogin:      access.Switches(i.logins.AllowsAnonymous(), i.sources.AllowAnonymous()),
-		access.CertificateSettings: access.Switches(o.TLSRequireClientCert, o.TLSUsernameFromCert, o.TLSRequireCRL),
-		access.SameAccess:          access.Switches(o.SameAccess),
-		access.UnlistedNames:       access.Switches(o.refusesUnlisted()),
+		access.CertificateSettings: certificates,
+		access.SameAccess:          access.Switches(c.SameAccess),
+		access.UnlistedNames:       access.Switches(c.Logins.RefusesUnlisted),
 		access.UserNames:           []byte(strings.Join(files.Users, "\n")),
 		access.SourceKinds:         []byte(strings.Join(i.sources.Kinds(), "\n")),
 		access.MosquittoFiles:      i.sources.MosquittoRights(),
@@ -32,7 +34,7 @@ func (i *instance) accessContent() access.Content {
 		content[access.CertificateAuthorities] = trust.Authorities
 		content[access.RevocationLists] = trust.RevocationLists
 	}
-	if o.SameAccess { // otherwise the same password may have been set on each node, with its own salt
+	if c.SameAccess { // otherwise the same password may have been set on each node, with its own salt
 		content[access.PasswordHashes] = i.users.Salts()
 	}
 	return content
@@ -40,7 +42,7 @@ func (i *instance) accessContent() access.Content {
 
 // accessFilesChanged is called when users, their sources, permissions, clients' authorities or
 // revocation lists have been reloaded.
-func (i *instance) accessFilesChanged() {
+func (i *Instance) accessFilesChanged() {
 	i.broker.FilesChanged()
 	i.digests.Renew()
 	i.clusterUsers.LocalChanged()
@@ -48,7 +50,7 @@ func (i *instance) accessFilesChanged() {
 }
 
 // warnOfOpenLogins warns of logins that permissions.toml does not limit.
-func (i *instance) warnOfOpenLogins() {
+func (i *Instance) warnOfOpenLogins() {
 	i.warnOfUnlimitedSources()
 	if i.users != nil && !i.sources.TakeAllCertified() {
 		i.users.WarnOfUnlistedNames()
@@ -57,14 +59,14 @@ func (i *instance) warnOfOpenLogins() {
 
 // digestAccess keeps the digests up to date until ctx ends. The files may be large, so it begins
 // only when there are other nodes.
-func (i *instance) digestAccess(ctx context.Context) {
+func (i *Instance) digestAccess(ctx context.Context) {
 	if i.gossip.AwaitPeers(ctx) {
 		i.digests.Run(ctx, i.node.ReportChanged)
 	}
 }
 
 // newAccessExchange returns the part by which members compare their digests.
-func (i *instance) newAccessExchange() *access.Exchange {
+func (i *Instance) newAccessExchange() *access.Exchange {
 	type report struct {
 		Digests access.Digests `json:"digests"`
 	}
@@ -85,7 +87,7 @@ func (i *instance) newAccessExchange() *access.Exchange {
 }
 
 // memberLinks returns a member's connections to the others.
-func (i *instance) memberLinks() (links []access.Link) {
+func (i *Instance) memberLinks() (links []access.Link) {
 	if i.id.Follower || !i.gossip.HasPeers() {
 		return nil
 	}
@@ -98,14 +100,14 @@ func (i *instance) memberLinks() (links []access.Link) {
 }
 
 // accessState compares a follower with the members. On a member it returns the zero value.
-func (i *instance) accessState() access.State {
+func (i *Instance) accessState() access.State {
 	if !i.id.Follower {
 		return access.State{}
 	}
 	return i.server.accessGate.Check(i.accessFacts)
 }
 
-func (i *instance) accessFacts() access.Facts {
+func (i *Instance) accessFacts() access.Facts {
 	reports := access.Reports{}
 	for member, r := range i.node.Relay().Reports() {
 		if len(r.Access) > 0 { // a member that starts has no digests yet

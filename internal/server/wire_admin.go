@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -20,15 +19,14 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/web"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/listener"
-	"github.com/foxmq/foxmq/internal/util/buildinfo"
 	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-func (i *instance) openAdmin() (*admin.Server, error) {
+func (i *Instance) openAdmin() (*admin.Server, error) {
 	cfg := admin.Config{
-		Addr:         i.options.AdminAddr,
+		Addr:         i.config.Listeners.AdminAddr,
 		Network:      i.machine.Network,
 		Node:         i,
 		Logger:       i.log.Named("admin"),
@@ -37,10 +35,10 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Metrics:      status.NewCollector(i.monitor.Status),
 		Cluster:      i.cluster,
 		Routes:       i.routes,
-		Members:      i.memberList,
-		Settings:     &i.server.limits,
+		Members:      i.MemberList,
+		Settings:     i.config.Settings,
 		Configured:   i.configured,
-		ConfigDir:    i.options.Dir,
+		ConfigDir:    i.config.Dir,
 		Offloader:    &i.server.offloader,
 		Rebalancer:   i.rebalancer,
 		Tracer:       i.tracer,
@@ -48,11 +46,11 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Bridges:      i.bridges,
 		Host:         i.node,
 		Broker:       i.broker,
-		Invite:       i.invite,
+		Invite:       i.Invite,
 		Hidden:       i.hiddenUsers,
 		History:      i.history,
 		KeepStream:   i.historySettings.Keep,
-		Dial:         func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
+		Dial:         func(ctx context.Context) (net.Conn, error) { return i.server.Dial(ctx, "admin") },
 		Pages:        func(api *admin.Server) http.Handler { return web.New(api, &i.server.sessions) },
 
 		Trust:            i.trustReport,
@@ -77,24 +75,16 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 	return i.listenAdmin(cfg)
 }
 
-// whyBehind returns what is too slow for a node that is not ready, or "".
-func (i *instance) whyBehind() string {
-	if ready, _ := i.node.Ready(); ready {
-		return ""
-	}
-	return i.monitor.Bottleneck()
-}
-
 // listenAdmin opens the admin listener with its tokens and certificate. With AdminFallback it takes
 // a free port if the default port is in use.
-func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
+func (i *Instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 	if err := i.openTokens(&cfg); err != nil {
 		return nil, err
 	}
 	cfg.TLS = i.listeners.AdminTLS()
 
 	s, err := admin.Listen(cfg)
-	if err != nil && i.options.AdminFallback {
+	if err != nil && i.config.AdminFallback {
 		holder := listener.PortHolder(err)
 		host, _, _ := net.SplitHostPort(admin.DefaultAddr)
 		cfg.Addr = net.JoinHostPort(host, "0")
@@ -115,7 +105,7 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 
 // saveForCommands writes what the foxmq commands look for in the data directory: the admin address,
 // and the token if the node has generated it. A failure is only logged.
-func (i *instance) saveForCommands(addr string, generatedToken bool) {
+func (i *Instance) saveForCommands(addr string, generatedToken bool) {
 	dir := i.id.DataDir
 	if generatedToken {
 		saveToken := func() error { return tokens.Save(dir, i.tokens.OwnToken(), addr) }
@@ -137,9 +127,9 @@ func (i *instance) saveForCommands(addr string, generatedToken bool) {
 // fallen back to a free port, and removes the file otherwise. The file stays when the node stops,
 // so that a command meant for this node fails instead of reaching the other node that has the
 // default port.
-func (i *instance) saveFallbackAddr(addr string) error {
+func (i *Instance) saveFallbackAddr(addr string) error {
 	path := filepath.Join(i.id.DataDir, admin.FallbackFile)
-	if i.options.AdminFallback && addr != admin.DefaultAddr {
+	if i.config.AdminFallback && addr != admin.DefaultAddr {
 		return i.saves.Write(files.File{Path: path, Data: []byte(addr + "\n"), Mode: 0o644})
 	}
 	return files.UnlessMissing(os.Remove(path))
@@ -147,12 +137,12 @@ func (i *instance) saveFallbackAddr(addr string) error {
 
 // adminToken returns the token that the operator has set, or "". It fails if there is none and the
 // admin address is not loopback.
-func (o *Options) adminToken() (string, error) {
-	token, err := config.Token(o.AdminToken, o.AdminTokenFile)
-	if err != nil || o.AdminAddr == "" {
+func (c *Config) adminToken() (string, error) {
+	token, err := config.Token(c.AdminToken, c.AdminTokenFile)
+	if err != nil || c.Listeners.AdminAddr == "" {
 		return token, err
 	}
-	_, err = admin.Resolve(o.AdminAddr, token == "")
+	_, err = admin.Resolve(c.Listeners.AdminAddr, token == "")
 	return token, hint.On(err, admin.ErrPublic,
 		"--admin-token-file FILE or FOXMQ_ADMIN_TOKEN sets a token; --admin-addr 127.0.0.1:9883 is for this machine alone")
 }
@@ -160,10 +150,10 @@ func (o *Options) adminToken() (string, error) {
 // openTokens loads the tokens of the admin listener into cfg. If the operator has set none, the
 // node generates its own. After an internal restart it goes on with the token that was in force,
 // since the file may be missing or wrong.
-func (i *instance) openTokens(cfg *admin.Config) (err error) {
-	cfg.Open = i.options.AdminToken == "" && i.options.AdminTokenFile == ""
+func (i *Instance) openTokens(cfg *admin.Config) (err error) {
+	cfg.Open = i.config.AdminToken == "" && i.config.AdminTokenFile == ""
 	if i.server.token == "" {
-		i.server.token, err = i.options.adminToken()
+		i.server.token, err = i.config.adminToken()
 		if err != nil {
 			return err
 		}
@@ -179,8 +169,8 @@ func (i *instance) openTokens(cfg *admin.Config) (err error) {
 		}
 	}
 
-	i.tokens, err = tokens.Open(i.server.token, filepath.Join(i.options.Dir, config.TokensFile), cfg.Logger)
-	if file := cmp.Or(i.options.AdminTokenFile, cfg.TokenFile); file != "" {
+	i.tokens, err = tokens.Open(i.server.token, filepath.Join(i.config.Dir, config.TokensFile), cfg.Logger)
+	if file := cmp.Or(i.config.AdminTokenFile, cfg.TokenFile); file != "" {
 		i.tokens.FollowOwn(file, cfg.Open)
 	}
 	cfg.Identify = i.tokens.Identify
@@ -188,14 +178,14 @@ func (i *instance) openTokens(cfg *admin.Config) (err error) {
 }
 
 // runTokens reloads the tokens until ctx ends, and leaves the node's own to the next instance.
-func (i *instance) runTokens(ctx context.Context) {
+func (i *Instance) runTokens(ctx context.Context) {
 	i.tokens.Run(ctx)
 	i.server.token = i.tokens.OwnToken()
 }
 
 // createAdminParts creates the parts that supply the admin API with data. Other members query them,
 // so they exist even without an admin listener.
-func (i *instance) createAdminParts() {
+func (i *Instance) createAdminParts() {
 	i.backend = &backend.Parts{
 		ID:              i.id,
 		Node:            i.node,
@@ -244,118 +234,4 @@ func (i *instance) createAdminParts() {
 		NoOffloading: i.id.Follower,
 	}
 	i.rebalancer = drain.NewRebalancer(i.offload)
-}
-
-// poolCounts returns how many of this node's transactions wait to be ordered, and how many were
-// applied. It implements trace.Pool.
-func (i *instance) poolCounts() (waiting int, applied uint64) {
-	s := i.node.Status()
-	return s.PoolCount, s.OrderLatency.Count()
-}
-
-// Ready implements admin.Node.
-func (i *instance) Ready() (ready bool, reason string) {
-	if i.server.offloader.Progress().Draining {
-		return false, drain.Reason
-	}
-	if ready, reason := i.node.Ready(); !ready {
-		return false, reason
-	}
-
-	reason = i.refusal(false)
-	return reason == "", reason
-}
-
-// Index implements admin.Node.
-func (i *instance) Index() uint64 { return i.node.Index() }
-
-// number returns this instance's node number. The identity's may change for the next instance.
-func (i *instance) number() int { return i.members.Self() }
-
-// alone reports whether the node has neither an address book nor a follower.
-func (i *instance) alone() bool { return i.backend.Alone() && i.node.Status().Machine.Followers == 0 }
-
-// readStatus returns the status without the list of problems. The monitor derives the problems
-// from it.
-func (i *instance) readStatus() status.Status {
-	s := status.Status{
-		Version: buildinfo.Version(),
-		Member:  i.number(),
-		Alone:   i.alone(),
-		Node:    i.node.Status(),
-		Broker:  i.broker.Stats(),
-		Memory:  status.ReadMemory(i.memoryUsage()),
-		Disk:    inspect.Disk(i.space.Usage()),
-		Users:   i.users.Stats(),
-		Guard:   i.guard.Stats(),
-		Closes:  i.repeats.Totals(),
-		Loops:   i.repeats.Loops(),
-		Doors:   i.listeners.Stats(),
-		Store:   status.SummarizeStore(i.store.Stats()),
-		QUIC:    i.listeners.QUIC(),
-		Sources: i.sources.Status(),
-		History: i.history.Stats(),
-	}
-
-	s.Ready, s.Reason = i.Ready()
-	s.Bridges = i.bridges.RedactedStatus()
-	s.Stuck = i.broker.StuckClients()
-	s.Losses = i.broker.Losses().Snapshot()
-	s.Configuration = i.configuration()
-	s.Trust = i.trustFacts()
-	s.Unordered = status.Unordered{
-		Filters:        len(i.node.Unordered().Filters()),
-		UnorderedStats: i.broker.UnorderedStats(),
-		Mesh:           i.mesh.Stats(),
-		Unreachable:    i.mesh.Unreachable(),
-	}
-	if i.id.Follower {
-		s.LocalLosses = i.broker.Losses().Local()
-	}
-	if i.admin != nil {
-		s.Admin = i.admin.Stats()
-	}
-	if i.backups != nil {
-		s.Backups = new(i.backups.Status())
-	}
-	if i.gossip.HasPeers() {
-		s.Peers = i.gossip.Peers()
-		s.Gossip = new(i.gossip.Stats())
-	}
-
-	options := i.server.limits.options()
-	s.SetLimits(options.statusLimits())
-	s.AddPools(i.broker.PoolUsed, i.broker.PoolSize)
-	return s
-}
-
-func (i *instance) reading() inspect.Reading {
-	s := i.monitor.Status()
-	reading := s.Reading(i.historySettings.Keep, time.Since(i.server.createdAt))
-	reading.Node.History.Cramped = i.history.Cramped()
-	reading.Node.Aside = s.Store.Aside
-	reading.FollowerMessages = i.node.FollowerMessages()
-	return reading
-}
-
-func (i *instance) memberList() admin.MemberList {
-	s := i.monitor.Status()
-	return s.Members(i.backend.MemberList())
-}
-
-func (i *instance) load() drain.Load {
-	o := i.server.limits.options()
-	s := i.broker.Stats()
-	ready, _ := i.Ready()
-
-	return drain.Load{
-		Reference: o.ServerReference,
-		Ready:     ready,
-		// Count only clients that have logged in. Otherwise anybody could make the node look full,
-		// and send its clients away, by opening many connections.
-		Connections:    s.Clients,
-		MaxConnections: int64(o.MaxConnections),
-		QueuedBytes:    s.QueuedBytes,
-		MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
-	}
 }

@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -14,49 +14,47 @@ import (
 	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
-func (i *instance) schedulesBackups() bool { return i.options.BackupDir != "" && !i.id.Follower }
+func (i *Instance) schedulesBackups() bool { return i.config.Backups.Dir != "" && !i.id.Follower }
 
-func (i *instance) checkBackupDir() error {
+func (i *Instance) checkBackupDir() error {
 	if !i.schedulesBackups() {
 		return nil
 	}
 
 	// The default data directory is data/<member>. Whoever wipes a node deletes all of data.
 	dataDir := i.id.DataDir
-	if i.options.DataDir == "" {
+	if i.config.Identity.DataDir == "" {
 		dataDir = filepath.Dir(dataDir)
 	}
-	return schedule.CheckDir(i.options.BackupDir, dataDir)
+	return schedule.CheckDir(i.config.Backups.Dir, dataDir)
 }
 
 // newBackups returns nil if the node writes no backups by itself.
-func (i *instance) newBackups() *schedule.Schedule {
+func (i *Instance) newBackups() *schedule.Schedule {
 	if !i.schedulesBackups() {
 		return nil
 	}
 
-	return schedule.New(schedule.Config{
-		Dir:     i.options.BackupDir,
-		Every:   i.options.BackupEvery,
-		Keep:    i.options.BackupKeep,
-		DataDir: i.id.DataDir,
-		Cluster: i.id.Founding.Domain(),
-		Member:  i.id.Self,
-		Ready: func() bool {
-			ready, _ := i.node.Ready()
-			return ready
-		},
-		List:     func() uint64 { return i.node.Node().List().Number },
-		Write:    i.writeScheduledBackup,
-		Verify:   i.verifyBackup,
-		Index:    backup.IndexOf,
-		CanSpare: func(bytes int64) bool { return i.space.CanSpare(bytes, inspect.NearPercent) },
-		Log:      i.log.Named("backup"),
-	})
+	c := i.config.Backups
+	c.DataDir = i.id.DataDir
+	c.Cluster = i.id.Founding.Domain()
+	c.Member = i.id.Self
+	c.Log = i.log.Named("backup")
+
+	c.Ready = func() bool {
+		ready, _ := i.node.Ready()
+		return ready
+	}
+	c.List = func() uint64 { return i.node.Node().List().Number }
+	c.Write = i.writeScheduledBackup
+	c.Verify = i.verifyBackup
+	c.Index = backup.IndexOf
+	c.CanSpare = func(bytes int64) bool { return i.space.CanSpare(bytes, inspect.NearPercent) }
+	return schedule.New(c)
 }
 
-func (i *instance) writeScheduledBackup(ctx context.Context, to io.Writer) error {
-	err := i.backend.Backup(ctx, admin.BackupParts{Backlog: true}, to)
+func (i *Instance) writeScheduledBackup(ctx context.Context, to io.Writer) error {
+	err := i.Backup(ctx, to, false)
 	if errors.Is(err, admin.ErrBackingUp) {
 		return schedule.ErrBusy
 	}
@@ -64,7 +62,7 @@ func (i *instance) writeScheduledBackup(ctx context.Context, to io.Writer) error
 }
 
 // verifyBackup checks a scheduled backup, with the memory that the node can spare.
-func (i *instance) verifyBackup(ctx context.Context, from io.Reader) (loaded bool, _ error) {
+func (i *Instance) verifyBackup(ctx context.Context, from io.Reader) (loaded bool, _ error) {
 	limit := i.memory.Limit()
 	room := memory.Spare(os.DirFS("/"), limit)
 	if limit.Bytes > 0 {

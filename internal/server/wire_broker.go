@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"path/filepath"
@@ -12,13 +12,12 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
 // newBroker creates the broker. The node must exist.
-func (i *instance) newBroker() (*broker.Broker, error) {
+func (i *Instance) newBroker() (*broker.Broker, error) {
 	index, round, err := i.store.BackupIndex()
 	if err != nil {
 		return nil, err
@@ -33,55 +32,45 @@ func (i *instance) newBroker() (*broker.Broker, error) {
 }
 
 // brokerConfig returns the configuration of the broker. The node must exist.
-func (i *instance) brokerConfig() broker.Config {
-	o := i.options
-	c := broker.Config{
-		Stream:     i.stream(),
-		Hurry:      i.node.Pool().Hurry,
-		State:      i.node,
-		Mesh:       i.mesh,
-		Logins:     i.logins,
-		Watch:      i.guard,
-		Repeats:    &i.repeats,
-		Log:        i.log.Named("mqtt::broker"),
-		BanEnd:     i.node.BanEnd,
-		Hooks:      i.server.hooks,
-		Alone:      func() bool { return !i.gossip.HasPeers() },
-		NamesUsers: func() bool { return i.node.Node().Level() >= level.UserNames },
-		CaughtUp:   i.node.CaughtUp,
-		Trust:      i.node.Trust,
-		Node:       i.number,
+func (i *Instance) brokerConfig() broker.Config {
+	c := broker.Config{Fixed: i.config.Broker, Limits: i.config.Settings.BrokerLimits()}
+	c.Log = i.log.Named("mqtt::broker")
 
-		Level:        func() uint64 { return i.node.Node().Level() },
-		ClusterIndex: i.node.ClusterIndex,
+	c.Stream = i.stream()
+	c.Hurry = i.node.Pool().Hurry
+	c.State = i.node
+	c.BanEnd = i.node.BanEnd
+	c.CaughtUp = i.node.CaughtUp
+	c.Trust = i.node.Trust
+	c.ClusterIndex = i.node.ClusterIndex
+	c.Node = i.Number
+	c.Level = func() uint64 { return i.node.Node().Level() }
+	c.NamesUsers = func() bool { return i.node.Node().Level() >= level.UserNames }
+	c.Alone = func() bool { return !i.gossip.HasPeers() }
 
-		StallDispatchLocal: o.StallDispatch == "local",
-		Redirect:           i.server.offloader.Redirect,
-		Admits:             i.node.Admits,
-		Refusal:            i.refusal,
-		System:             i.systemValues,
-		Tracer:             i.tracer,
-		Receipts:           i.receiptIssuer(),
-		History:            i.history,
+	c.Logins = i.logins
+	c.Watch = i.guard
+	c.Repeats = &i.repeats
+	c.Admits = i.node.Admits
+	c.Refusal = i.refusal
+	c.Redirect = i.server.offloader.Redirect
 
-		// The bridges are created after the broker.
-		Admit: func(m *command.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) },
-		Greet: func(clientID string) mqtt.UserProperties { return i.bridges.Greet(clientID) },
+	c.Mesh = i.mesh
+	c.System = i.systemValues
+	c.Tracer = i.tracer
+	c.Receipts = i.receiptIssuer()
+	c.History = i.history
 
-		BridgeSkips:  func(name, topic string) bool { return i.bridges.Skips(name, topic) },
-		CountSkipped: func(topic string) { i.bridges.CountSkipped(topic) },
-	}
-	o.configureBroker(&c)
+	// The bridges are created after the broker.
+	c.Admit = func(m *command.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) }
+	c.Greet = func(clientID string) mqtt.UserProperties { return i.bridges.Greet(clientID) }
+	c.BridgeSkips = func(name, topic string) bool { return i.bridges.Skips(name, topic) }
+	c.CountSkipped = func(topic string) { i.bridges.CountSkipped(topic) }
 	return c
 }
 
-// topics returns the settings that change what topics mean.
-func (o *Options) topics() topic.Settings {
-	return topic.Settings{EMQX: o.EMQXTopics, Sparkplug: o.Sparkplug, NoStatistics: o.SysInterval == 0}
-}
-
 // systemValues returns the values of the $SYS topics that the broker does not count itself.
-func (i *instance) systemValues() []broker.SystemValue {
+func (i *Instance) systemValues() []broker.SystemValue {
 	s := i.node.Status()
 	quorum := "0"
 	if s.Quorum {
@@ -105,7 +94,7 @@ func (i *instance) systemValues() []broker.SystemValue {
 }
 
 // receiptIssuer returns the issuer of this node's receipts, or nil if the node keeps no history.
-func (i *instance) receiptIssuer() *receipt.Issuer {
+func (i *Instance) receiptIssuer() *receipt.Issuer {
 	if !i.history.Keeps() {
 		return nil
 	}
@@ -113,12 +102,12 @@ func (i *instance) receiptIssuer() *receipt.Issuer {
 }
 
 // newBridges returns the bridges. Node, broker and history must exist.
-func (i *instance) newBridges(started time.Time) *bridge.Bridges {
+func (i *Instance) newBridges(started time.Time) *bridge.Bridges {
 	c := bridge.Config{
 		Cluster:     i.id.Founding.ClusterID(),
 		SecretsDir:  i.secretsDir(),
-		NodeTimeout: i.options.NodeTimeout,
-		Topics:      i.options.topics(),
+		NodeTimeout: i.config.Node.NodeTimeout,
+		Topics:      i.config.Topics,
 		Loader:      builtin.Load,
 		Stream:      i.broker,
 		Node:        i.node,
@@ -136,10 +125,10 @@ func (i *instance) newBridges(started time.Time) *bridge.Bridges {
 	if !i.id.Peers() {
 		c.Started = started
 	}
-	if i.options.SyncInterval > 0 {
+	if i.config.SyncInterval > 0 {
 		c.Sync = i.store.SyncWritten
 	}
 	return bridge.New(c)
 }
 
-func (i *instance) secretsDir() string { return filepath.Join(i.options.Dir, spec.SecretsDir) }
+func (i *Instance) secretsDir() string { return filepath.Join(i.config.Dir, spec.SecretsDir) }

@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"slices"
@@ -9,7 +9,7 @@ import (
 
 // configured returns the files and certificates with which this node runs. It leaves out the address
 // book, which the node writes itself.
-func (i *instance) configured() admin.Configured {
+func (i *Instance) configured() admin.Configured {
 	// The readings come first: a part records one only after it has put the content in force.
 	readings := slices.Concat(i.users.Readings(), i.sources.Readings(), i.server.asked.Readings(),
 		i.listeners.Readings(), i.voter.Readings(), i.tokens.Readings())
@@ -20,7 +20,7 @@ func (i *instance) configured() admin.Configured {
 	}
 
 	return admin.Configured{
-		Dir:          i.options.Dir,
+		Dir:          i.config.Dir,
 		DataDir:      i.id.DataDir,
 		Token:        i.tokens.OwnToken(),
 		Readings:     readings,

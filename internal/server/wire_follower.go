@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/follower"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -18,7 +19,7 @@ import (
 )
 
 // followerNumber returns this node's number if it is a follower, and else 0.
-func (i *instance) followerNumber() int {
+func (i *Instance) followerNumber() int {
 	if i.id.Follower {
 		return i.id.Self
 	}
@@ -26,7 +27,7 @@ func (i *instance) followerNumber() int {
 }
 
 // followerToken returns nil unless this is a follower with a usable token.
-func (i *instance) followerToken() *follower.Token {
+func (i *Instance) followerToken() *follower.Token {
 	if !i.id.Follower {
 		return nil
 	}
@@ -36,7 +37,7 @@ func (i *instance) followerToken() *follower.Token {
 }
 
 // onlyOnMembers returns nil on a member. On a follower, the error names a member to ask instead.
-func (i *instance) onlyOnMembers() error {
+func (i *Instance) onlyOnMembers() error {
 	if !i.id.Follower {
 		return nil
 	}
@@ -51,11 +52,11 @@ func (i *instance) onlyOnMembers() error {
 		slot = max(0, slices.IndexFunc(members, takesCommands))
 	}
 	host, _, _ := net.SplitHostPort(members[slot].Addr)
-	return fmt.Errorf("%w, such as node %d on %s", ErrFollower, members[slot].Number, host)
+	return fmt.Errorf("%w, such as node %d on %s", node.ErrFollower, members[slot].Number, host)
 }
 
 // stream returns where the broker submits its commands.
-func (i *instance) stream() broker.Stream {
+func (i *Instance) stream() broker.Stream {
 	if i.id.Follower {
 		return followerStream{i.node.Pool(), i.onlyOnMembers}
 	}
@@ -76,12 +77,12 @@ func (s followerStream) Submit(ctx context.Context, from fair.Key, cmd command.C
 	return s.Stream.Submit(ctx, from, cmd, token)
 }
 
-// invite makes an invitation whose token has the members' present addresses.
-func (i *instance) invite(ctx context.Context, lasts time.Duration) (*follower.Token, error) {
+// Invite makes an invitation whose token has the members' present addresses.
+func (i *Instance) Invite(ctx context.Context, lasts time.Duration) (*follower.Token, error) {
 	if err := i.onlyOnMembers(); err != nil {
 		return nil, err
 	}
-	addrs, err := i.id.Addresses(i.node.Node().List(), i.options.ClusterAddr)
+	addrs, err := i.id.Addresses(i.node.Node().List(), i.config.ClusterAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -89,21 +90,21 @@ func (i *instance) invite(ctx context.Context, lasts time.Duration) (*follower.T
 }
 
 // withholds reports whether an invitation may owe its rights only to a restore.
-func (i *instance) withholds(invitation follower.Key) bool {
+func (i *Instance) withholds(invitation follower.Key) bool {
 	return i.revoked.Has(invitation.String()) || i.voter.HasOldRules()
 }
 
 // mayRevokeAgain is false on a starting member, which may only not have replayed the revocation yet.
-func (i *instance) mayRevokeAgain() bool {
-	return pace.Closed(i.node.CaughtUp()) && i.node.Trust().IsAdministrator(i.number())
+func (i *Instance) mayRevokeAgain() bool {
+	return pace.Closed(i.node.CaughtUp()) && i.node.Trust().IsAdministrator(i.Number())
 }
 
 // report returns what a member tells its followers about the parts around the node.
-func (i *instance) report() (refusingBridges []string, access []byte) {
+func (i *Instance) report() (refusingBridges []string, access []byte) {
 	return i.bridges.Refusing(), i.digests.Latest()
 }
 
 // hasConnected reports whether any member has accepted a connection of this instance.
-func (i *instance) hasConnected() bool {
+func (i *Instance) hasConnected() bool {
 	return slices.ContainsFunc(i.gossip.Peers(), func(p gossip.PeerStatus) bool { return p.Connects > 0 })
 }

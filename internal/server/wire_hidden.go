@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -25,13 +25,13 @@ type hiddenAnswer struct {
 
 type hiddenQuestion = rpc.Question[hiddenRequest, hiddenAnswer]
 
-func (i *instance) defineHiddenQuestion() *hiddenQuestion {
+func (i *Instance) defineHiddenQuestion() *hiddenQuestion {
 	return rpc.Define(i.members, "hidden-users", func(_ context.Context, r *hiddenRequest) (hiddenAnswer, error) {
 		return hiddenAnswer{i.hiddenHere(r.Name)}, nil
 	})
 }
 
-func (i *instance) hiddenHere(name string) []string {
+func (i *Instance) hiddenHere(name string) []string {
 	switch {
 	case name == "":
 		all := i.clusterUsers.Hidden()
@@ -44,10 +44,10 @@ func (i *instance) hiddenHere(name string) []string {
 
 // hiddenUsers implements admin.Config.Hidden. It asks only the members whose users.toml has other
 // names than this node's, which are usually none.
-func (i *instance) hiddenUsers(ctx context.Context, name string) map[string][]int {
+func (i *Instance) hiddenUsers(ctx context.Context, name string) map[string][]int {
 	nodes := map[string][]int{}
 	for _, hidden := range i.hiddenHere(name) {
-		nodes[hidden] = []int{i.number()}
+		nodes[hidden] = []int{i.Number()}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, hiddenTimeout)

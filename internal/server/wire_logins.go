@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -13,27 +13,19 @@ import (
 )
 
 // openLogins opens the stores of users. The node, the broker and the listeners need not exist yet.
-func (i *instance) openLogins() error {
-	o := i.options
-	logins, err := login.Open(login.Config{
-		Dir:                o.Dir,
-		RequirePermissions: o.RequirePermissions,
-		CertifiesUsers:     o.TLSUsernameFromCert && (o.MQTTS || o.QUIC),
-		RefusesUnlisted:    o.refusesUnlisted(),
-		AllowAnonymous:     o.AllowAnonymousLogin,
-		Silent:             o.SilentConnectErrors,
-		SourcesTimeout:     o.ConnectTimeout,
-		Topics:             o.topics(),
-		Sources:            i.sources,
-		Log:                i.log,
+func (i *Instance) openLogins() error {
+	c := i.config.Logins
+	c.Dir = i.config.Dir
+	c.Topics = i.config.Topics
+	c.Sources = i.sources
+	c.Log = i.log
 
-		Revoked: func(conn net.Conn) bool { return i.listeners.Revoked(conn) },
-		Level:   func() uint64 { return i.node.Node().Level() },
-		MayPut:  func() bool { return !i.id.Follower && i.node.Trust().IsAdministrator(i.number()) },
-		Put: func(ctx context.Context, cmd *command.Put) (effect.Outcome, error) {
-			return i.broker.Put(ctx, cmd)
-		},
-	})
+	c.Revoked = func(conn net.Conn) bool { return i.listeners.Revoked(conn) }
+	c.Level = func() uint64 { return i.node.Node().Level() }
+	c.MayPut = func() bool { return !i.id.Follower && i.node.Trust().IsAdministrator(i.Number()) }
+	c.Put = func(ctx context.Context, cmd *command.Put) (effect.Outcome, error) { return i.broker.Put(ctx, cmd) }
+
+	logins, err := login.Open(c)
 	if err != nil {
 		return err
 	}
@@ -45,12 +37,12 @@ func (i *instance) openLogins() error {
 }
 
 // openRemovedUsers reads the marks of the users of users.toml. The node and the broker need not exist yet.
-func (i *instance) openRemovedUsers() error {
+func (i *Instance) openRemovedUsers() error {
 	return i.logins.OpenRemoved(removed.Config{
 		DataDir: i.id.DataDir,
 		Log:     i.log.Named("users"),
 		Changed: func() { i.broker.UsersChanged() },
-		Self:    i.number,
+		Self:    i.Number,
 		Level:   func() uint64 { return i.node.Node().Level() },
 		Members: func() []int { return i.members.Numbers() },
 		Speakers: func() []int {
@@ -64,7 +56,7 @@ func (i *instance) openRemovedUsers() error {
 }
 
 // connectLogins gives the logins what they need of the node. Call it before the broker is created.
-func (i *instance) connectLogins() {
+func (i *Instance) connectLogins() {
 	i.logins.Connect(login.Node{
 		Follower: i.id.Follower,
 		DataDir:  i.id.DataDir,
@@ -76,7 +68,7 @@ func (i *instance) connectLogins() {
 }
 
 // linkedNodes returns the members and followers that are connected to this member.
-func (i *instance) linkedNodes() map[int]bool {
+func (i *Instance) linkedNodes() map[int]bool {
 	nodes := map[int]bool{}
 	for _, link := range i.memberLinks() {
 		nodes[link.Member] = true

@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -22,7 +22,7 @@ type savedLosses struct {
 
 // readLosses reads the ledger's file once in a Server's life. It comes before the store is opened,
 // since damage that is found then makes the node set the directory aside.
-func (i *instance) readLosses() {
+func (i *Instance) readLosses() {
 	saved := &i.server.losses
 	if saved.read {
 		saved.outdated = saved.outdated || saved.data != nil
@@ -37,13 +37,13 @@ func (i *instance) readLosses() {
 	}
 }
 
-func (i *instance) discardLosses(why error) {
+func (i *Instance) discardLosses(why error) {
 	i.log.Warn("cannot read the counts of dropped messages; counting anew", zap.Error(why))
 	i.server.losses = savedLosses{read: true, outdated: true}
 }
 
 // newLossKeeper loads the broker's ledger of losses, and returns the part that saves it.
-func (i *instance) newLossKeeper() *status.LossKeeper {
+func (i *Instance) newLossKeeper() *status.LossKeeper {
 	ledger := i.broker.Losses()
 	saved := &i.server.losses
 	if saved.data != nil {
@@ -57,7 +57,7 @@ func (i *instance) newLossKeeper() *status.LossKeeper {
 
 	return &status.LossKeeper{
 		Ledger: ledger,
-		Pause:  i.options.SyncInterval,
+		Pause:  i.config.SyncInterval,
 		Log:    i.log.Named("problems"),
 		Write: func(data []byte) error {
 			saved.data = data
@@ -70,7 +70,7 @@ func (i *instance) newLossKeeper() *status.LossKeeper {
 // see those that a start replays, and be on the disk before a checkpoint ends their replay.
 type streamRecords struct {
 	*history.Store
-	instance *instance // its broker is created later
+	instance *Instance // its broker is created later
 }
 
 // Append implements node.History.

@@ -1,4 +1,4 @@
-package foxmq
+package server_test
 
 import (
 	"cmp"
@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/platform"
+	"github.com/foxmq/foxmq/internal/server"
 	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
@@ -23,23 +25,27 @@ func TestOfferAndBuffersFollowTheMemory(t *testing.T) {
 			t.Parallel()
 			var limit atomic.Int64
 			limit.Store(512 << 20)
-			i := startWithMemory(t, Options{MaxQueuedBytesTotal: queued}, &limit)
+			s := startWithMemory(t, foxmq.Options{MaxQueuedBytesTotal: queued}, &limit)
+			i := readyInstance(t, s)
+			settings := inside(s).Settings()
+			packet := settings.BrokerLimits().MaxPacketSize
 
 			for _, bytes := range []int64{256 << 20, 1 << 30} {
 				limit.Store(bytes)
 				awaitOffer(t, i, bytes/5, bytes/3)
-				if err := i.server.limits.Change(map[string]string{"max-inflight": "5"}); err != nil {
+				if err := settings.Change(map[string]string{"max-inflight": "5"}); err != nil {
 					t.Fatal(err)
 				}
 
-				incoming := max(bytes/16, 4*int64(i.options.MaxPacketSize))
-				got := [2]int64{i.broker.PoolSize(quota.PoolQueuedBytes), i.broker.PoolSize(quota.PoolIncomingBytes)}
+				incoming := max(bytes/16, 4*int64(packet))
+				size := i.Broker().PoolSize
+				got := [2]int64{size(quota.PoolQueuedBytes), size(quota.PoolIncomingBytes)}
 				if want := [2]int64{cmp.Or(int64(queued), bytes/6), incoming}; got != want {
 					t.Errorf("with %d bytes, the buffers have %d, want %d", bytes, got, want)
 				}
 
-				pending := max(int(bytes/32), leastBuffer(i.options.MaxPacketSize))
-				if got := i.server.limits.options().MaxPendingBytes; got != pending {
+				pending := max(int(bytes/32), (packet+320)*3/2)
+				if got := settings.Limits().MaxPendingBytes; got != pending {
 					t.Errorf("with %d bytes, %d may be pending, want %d", bytes, got, pending)
 				}
 			}
@@ -47,8 +53,8 @@ func TestOfferAndBuffersFollowTheMemory(t *testing.T) {
 	}
 }
 
-func startWithMemory(t *testing.T, o Options, limit *atomic.Int64) *instance {
-	server, err := New(o)
+func startWithMemory(t *testing.T, o foxmq.Options, limit *atomic.Int64) *foxmq.Server {
+	s, err := foxmq.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,23 +63,14 @@ func startWithMemory(t *testing.T, o Options, limit *atomic.Int64) *instance {
 	machine.Memory = func() memory.Limit { return memory.Limit{Bytes: limit.Load(), Source: memory.FromContainer} }
 
 	ended := make(chan error)
-	go func() { ended <- server.Run(platform.With(t.Context(), machine)) }()
+	go func() { ended <- s.Run(platform.With(t.Context(), machine)) }()
 	t.Cleanup(func() { <-ended })
-
-	var running *instance
-	err = server.await(t.Context(), func(i *instance) (bool, string) {
-		running = i
-		return i.Ready()
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return running
+	return s
 }
 
-func awaitOffer(t *testing.T, i *instance, least, most int64) {
+func awaitOffer(t *testing.T, i *server.Instance, least, most int64) {
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		offer, _ := i.node.OfferedMemory()
+		offer, _ := i.Node().OfferedMemory()
 		if least < offer && offer < most {
 			return
 		}

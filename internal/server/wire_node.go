@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 	"io"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -23,15 +22,54 @@ import (
 	"github.com/foxmq/foxmq/internal/node/liveness"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/clock"
 )
+
+// nodeConfig returns the configuration of the node. The store and the history must be open.
+func (i *Instance) nodeConfig(now *clock.Clock) node.Config {
+	id := i.id
+	c := i.config.Node
+
+	c.Self = -1
+	c.Follower = i.followerNumber()
+	c.Token = i.followerToken()
+	c.Key = id.Key
+	c.Keys = id.Founding.Keys()
+	c.Domain = id.Founding.Domain()
+	c.Expected, c.Proposed = id.Expected()
+	c.Prove = id.Peers() || c.Expected.Number > 1
+
+	c.HostName = i.machine.HostName
+	c.Highest = i.machine.Level
+	c.Pokes = i.machine.Pokes
+	c.Memory = i.memory
+	c.Clock = now
+	c.Logger = i.log.Named("node")
+
+	c.Disk = i.disk()
+	c.Past = i.lostDataDir()
+	c.History = streamRecords{i.history, i}
+	c.CheckpointPause = syncsPerCheckpoint * i.config.SyncInterval
+	c.Unusable = i.server.replacing.unusable
+	c.Outvoted = i.server.replacing.outvoted
+	c.ReplaceFrom = i.server.replacing.from
+
+	c.Risen = i.levelRaised
+	c.KeyInUse = i.keyInUse
+	c.Report = i.report
+	c.Withholds = i.withholds
+	c.FollowersChanged = i.revoked.Changed
+	c.Dismiss = func() { i.broker.Dismiss(true) } // the broker is created later
+	return c
+}
 
 // openHistory opens the store of the ordered stream. Its argument is a function that returns the
 // cluster's time.
-func (i *instance) openHistory(now func() int64) *history.Store {
+func (i *Instance) openHistory(now func() int64) *history.Store {
 	dir := filepath.Join(i.id.DataDir, store.HistoryDir)
 	log := i.log.Named("history")
 
-	i.historySettings = historySettings(i.options, dir, log)
+	i.historySettings = historySettings(i.config.History, dir, log)
 	age, size, _ := config.ParseRetention(i.historySettings.Keep) // already validated
 	if age == 0 && size == 0 {
 		i.historySettings = history.Settings{}
@@ -52,13 +90,13 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 		Held:    func(m *replica.Machine) uint64 { return i.bridges.Observe(m) }, // the bridges are created later
 		Now:     now,
 		Room:    i.store.HistoryRoom,
-		MaxDisk: i.options.MaxDisk,
+		MaxDisk: i.config.Store.MaxBytes,
 		Free:    i.store.Free,
 		Unsaved: i.unsavedHistoryBytes(),
 		Log:     log,
 
 		Headroom:     i.store.Headroom,
-		SyncInterval: i.options.SyncInterval,
+		SyncInterval: i.config.SyncInterval,
 	}
 	if !i.id.Follower { // a follower runs no bridge, so it keeps no backlog
 		c.Bridged = (*replica.Machine).Bridged
@@ -67,18 +105,17 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 }
 
 // leavers returns the former members that hand their history over to this node.
-func (i *instance) leavers() []int {
+func (i *Instance) leavers() []int {
 	if i.id.Follower {
 		return nil
 	}
 	return i.node.Node().Leavers()
 }
 
-// historySettings returns the settings in the options, or those of the last start if KeepStream is
-// not set.
-func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
-	if o.KeepStream != "" {
-		return history.Settings{Keep: o.KeepStream, Except: o.KeepStreamExcept}
+// historySettings returns the given settings, or those of the last start if keep-stream is not set.
+func historySettings(given history.Settings, dir string, log *zap.Logger) history.Settings {
+	if given.Keep != "" {
+		return given
 	}
 
 	last, err := history.LoadSettings(dir)
@@ -91,20 +128,20 @@ func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
 	case last.Keep != "":
 		log.Warn("keep-stream is not set; using its last value. Set it to off to remove the history",
 			zap.String("keep_stream", last.Keep))
-	case len(o.KeepStreamExcept) > 0:
+	case len(given.Except) > 0:
 		log.Warn("keep-stream-except has no effect without keep-stream",
 			zap.String("hint", "set keep-stream, or remove keep-stream-except"))
 	}
 
-	if len(o.KeepStreamExcept) > 0 {
-		last.Except = o.KeepStreamExcept
+	if len(given.Except) > 0 {
+		last.Except = given.Except
 	}
 	return last
 }
 
 // runNode runs the node and its history. The history stops after the node, so that it saves every
 // applied transaction.
-func (i *instance) runNode(ctx context.Context) error {
+func (i *Instance) runNode(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	later, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -115,34 +152,28 @@ func (i *instance) runNode(ctx context.Context) error {
 	return i.node.Run(ctx, i.broker)
 }
 
-func (i *instance) openStore() (*store.Store, error) {
+func (i *Instance) openStore() (*store.Store, error) {
 	id := i.id
 	log := i.log
-	durability := store.Flush
-	if i.options.Durability == "sync" {
-		durability = store.Sync
+
+	c := i.config.Store
+	c.Dir = id.DataDir
+	c.Logger = log.Named("store")
+	c.FS = i.machine.FS
+	c.Boot = i.machine.Boot
+	c.Level = cmp.Or(i.machine.Level, level.Highest)
+	c.Replicated = id.Peers()
+	c.StopOnDamage = id.Dispensable()
+	c.Ours = id.Ours
+	c.First = id.First
+	c.Used = func() {
+		// The directory may be read-only; then only the peers know that this node had data.
+		if err := i.saves.Save(id.HistoryFile(), id.Remember); err != nil {
+			log.Info("cannot note beside the key that this node has data", zap.Error(err))
+		}
 	}
 
-	s, err := store.Open(store.Config{
-		Dir:           id.DataDir,
-		Durability:    durability,
-		MaxBytes:      i.options.MaxDisk,
-		FlushInterval: max(i.options.Linger, i.options.SyncInterval),
-		Logger:        log.Named("store"),
-		FS:            i.machine.FS,
-		Boot:          i.machine.Boot,
-		Replicated:    id.Peers(),
-		StopOnDamage:  id.Dispensable(),
-		Ours:          id.Ours,
-		First:         id.First,
-		Level:         cmp.Or(i.machine.Level, level.Highest),
-		Used: func() {
-			// The directory may be read-only; then only the peers know that this node had data.
-			if err := i.saves.Save(id.HistoryFile(), id.Remember); err != nil {
-				log.Info("cannot note beside the key that this node has data", zap.Error(err))
-			}
-		},
-	})
+	s, err := store.Open(c)
 	if err != nil {
 		return nil, err
 	}
@@ -165,9 +196,9 @@ func saveIdentity(s *store.Store, id *identity.Identity) error {
 }
 
 // disk returns the store, or a benchmark's wrapper of it.
-func (i *instance) disk() node.Disk {
-	if i.options.disk != nil {
-		return i.options.disk(i.store)
+func (i *Instance) disk() node.Disk {
+	if i.config.WrapDisk != nil {
+		return i.config.WrapDisk(i.store)
 	}
 	return i.store
 }
@@ -175,7 +206,7 @@ func (i *instance) disk() node.Disk {
 // lostDataDir detects that this node has lost its data: the data directory is empty, but an earlier
 // one was moved aside, or a note beside the key file shows that one existed. It returns where the
 // data was, or "" if there is no sign of a loss.
-func (i *instance) lostDataDir() string {
+func (i *Instance) lostDataDir() string {
 	r := i.store.Recovered()
 	if !r.Empty || i.id.Book() == nil || i.id.Follower {
 		return ""
@@ -184,33 +215,21 @@ func (i *instance) lostDataDir() string {
 }
 
 // levelRaised makes gossip refuse peers that do not support the new machine level.
-func (i *instance) levelRaised(uint64) {
+func (i *Instance) levelRaised(uint64) {
 	i.gossip.Raise()
 	i.logins.Removed.Wake()
 }
 
 // keyInUse reports whether another process uses this node's key.
-func (i *instance) keyInUse() bool { return i.gossip.Stats().Doubles > 0 }
-
-// levelDelay returns how long the cluster waits before it rises to a machine level that all members
-// support; 0: it never rises.
-func (i *instance) levelDelay() time.Duration {
-	if i.options.HoldLevel {
-		return 0
-	}
-	return i.options.LevelDelay
-}
+func (i *Instance) keyInUse() bool { return i.gossip.Stats().Doubles > 0 }
 
 // newLiveness returns the monitor that finds absent and lagging nodes. The broker must exist.
-func (i *instance) newLiveness() *liveness.Monitor {
-	c := liveness.Config{
-		NodeTimeout:   i.options.NodeTimeout,
-		QuorumTimeout: i.options.QuorumTimeout,
-		Node:          i.node,
-		Members:       i.members,
-		Dismiss:       i.broker.Dismiss,
-		Log:           i.log.Named("node"),
-	}
+func (i *Instance) newLiveness() *liveness.Monitor {
+	c := i.config.Liveness
+	c.Node = i.node
+	c.Members = i.members
+	c.Dismiss = i.broker.Dismiss
+	c.Log = i.log.Named("node")
 	if i.id.Follower {
 		c.Follower = i.node.Relay()
 	}
@@ -218,7 +237,7 @@ func (i *instance) newLiveness() *liveness.Monitor {
 }
 
 // newTransport returns the gossip transport. The node must exist.
-func (i *instance) newTransport() (*gossip.Transport, error) {
+func (i *Instance) newTransport() (*gossip.Transport, error) {
 	id := i.id
 	c := gossip.Config{
 		Cluster:    id.Founding,
@@ -241,7 +260,7 @@ func (i *instance) newTransport() (*gossip.Transport, error) {
 	c.Followers = join.Gate(i.node)
 	c.FollowerBytes = i.followerBytes()
 
-	c.Listen = i.options.ClusterAddr
+	c.Listen = i.config.ClusterAddr
 	if c.Listen == "" && id.Book() != nil {
 		c.Listen = id.Locate([]membership.Member{{Key: &id.Key.PublicKey}})[0].Addr
 	}
@@ -249,7 +268,7 @@ func (i *instance) newTransport() (*gossip.Transport, error) {
 }
 
 // newMembers returns the client and server for queries between nodes.
-func (i *instance) newMembers() *rpc.Members {
+func (i *Instance) newMembers() *rpc.Members {
 	c := rpc.Config{
 		Self:    i.id.Self,
 		Numbers: func() []int { return membership.Numbers(i.node.Node().List().Members) },

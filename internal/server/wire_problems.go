@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 )
 
 // configuration collects the facts about this node's files and settings.
-func (i *instance) configuration() status.Configuration {
+func (i *Instance) configuration() status.Configuration {
 	c := status.Configuration{
 		Refusals: slices.Concat(i.users.Refusals(), i.sources.Refusals(), i.server.asked.Refusals(),
 			i.listeners.Refusals(), i.id.Refusals(), i.bridges.RefusedFiles()),
@@ -33,28 +33,28 @@ func (i *instance) configuration() status.Configuration {
 }
 
 // informMembers passes a follower's status on to the members.
-func (i *instance) informMembers(s *status.Status) {
+func (i *Instance) informMembers(s *status.Status) {
 	i.node.Relay().SetLacks(access.Names(i.accessState().Differing))
 	i.node.Relay().SetSummary(s.Summary(time.Now()))
 }
 
-func (i *instance) ownProblems() []inspect.Problem {
+func (i *Instance) ownProblems() []inspect.Problem {
 	s := i.monitor.Status()
 	return s.OwnProblems(time.Now())
 }
 
-func (i *instance) troubledFollowers() []int {
+func (i *Instance) troubledFollowers() []int {
 	return container.Map(i.monitor.Troubled(), func(f node.FollowerStatus) int { return f.Number })
 }
 
 // problems merges the problems of some nodes. If this node is one of them, that includes a line for
 // each follower that has problems.
-func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
+func (i *Instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
 	bridges := sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx).Redacted() })
-	all := status.ClusterProblems(i.number(), nodes, bridges)
+	all := status.ClusterProblems(i.Number(), nodes, bridges)
 
-	if slices.ContainsFunc(nodes.Data, func(n inspect.Node) bool { return n.Node == i.number() }) {
-		return status.NameFollowers(all, i.number(), i.monitor.Troubled())
+	if slices.ContainsFunc(nodes.Data, func(n inspect.Node) bool { return n.Node == i.Number() }) {
+		return status.NameFollowers(all, i.Number(), i.monitor.Troubled())
 	}
 	return all
 }

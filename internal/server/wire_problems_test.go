@@ -1,4 +1,4 @@
-package foxmq_test
+package server_test
 
 import (
 	"crypto/ed25519"
@@ -14,9 +14,13 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/util/logging"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -76,7 +80,8 @@ func startWithFiles(t *testing.T, certificates string) (s *foxmq.Server, dir str
 func awaitProblems(t *testing.T, s *foxmq.Server, kind string, files ...string) (found []inspect.Problem) {
 	t.Helper()
 	ok := kit.Comes(kit.Patience, func() bool {
-		found = slices.DeleteFunc(s.Status().Problems, func(p inspect.Problem) bool { return p.Kind != kind })
+		all := inside(s).Status().Problems
+		found = slices.DeleteFunc(all, func(p inspect.Problem) bool { return p.Kind != kind })
 		var named []string
 		for _, p := range found {
 			named = append(named, filepath.Base(p.Subject))
@@ -131,12 +136,25 @@ func TestChangedSettingsAreListedUntilUndone(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.SourcesFile = put(t, dir, "foxmq.toml", "# none") }).Server(0)
-	listed := func() bool { return strings.Contains(fmt.Sprint(s.Status().Problems), "only at a restart: mqts") }
+	listed := func() bool {
+		return strings.Contains(fmt.Sprint(inside(s).Status().Problems), "only at a restart: mqts")
+	}
 
 	put(t, dir, "foxmq.toml", "mqts = true")
 	kit.Await(t, "the problem", listed)
 	put(t, dir, "foxmq.toml", "# none")
 	kit.Await(t, "its end", func() bool { return !listed() })
+}
+
+func TestALimitThatIsChangedBeyondReachIsLogged(t *testing.T) {
+	t.Parallel()
+	core, logged := observer.New(zap.WarnLevel)
+	s := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.Logger = logging.Slog(zap.New(core)) }).Server(0)
+
+	kit.Must(t, inside(s).Settings().Change(map[string]string{"max-payload-size": "15MiB"}))
+	if logged.FilterMessageSnippet("since max-packet-size allows less").Len() != 1 {
+		t.Errorf("the warnings are %v", logged.All())
+	}
 }
 
 func TestExpiredCertificatesAreProblemsUntilRenewed(t *testing.T) {

@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -15,26 +15,25 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node/trustvote"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // newVoter returns this node's part in the vote on trust.toml. The node must exist.
-func (i *instance) newVoter() *trustvote.Voter {
-	c := trustvote.Config{
-		Host:     i.node,
-		Self:     i.id.Self,
-		DataDir:  i.id.DataDir,
-		Required: i.options.RequireTrust,
-		Log:      i.log.Named("trust"),
-	}
+func (i *Instance) newVoter() *trustvote.Voter {
+	c := i.config.Trust
+	c.Host = i.node
+	c.Self = i.id.Self
+	c.DataDir = i.id.DataDir
+	c.Log = i.log.Named("trust")
 	if !i.id.Follower {
-		c.Path = filepath.Join(i.options.Dir, config.TrustFile)
+		c.Path = filepath.Join(i.config.Dir, config.TrustFile)
 	}
 	return trustvote.New(c)
 }
 
 // refusal returns why this node admits no client although it takes part in the cluster, or "".
-func (i *instance) refusal(embedded bool) string {
+func (i *Instance) refusal(embedded bool) string {
 	if why := i.voter.Refusal(); why != "" || embedded {
 		return why
 	}
@@ -43,9 +42,9 @@ func (i *instance) refusal(embedded bool) string {
 
 // onlyOnAdministrators returns nil unless trust.toml keeps this node from taking operators'
 // commands. The error names a member to ask instead.
-func (i *instance) onlyOnAdministrators() error {
+func (i *Instance) onlyOnAdministrators() error {
 	t := i.node.Trust()
-	if t.IsAdministrator(i.number()) {
+	if t.IsAdministrator(i.Number()) {
 		return nil
 	}
 
@@ -56,14 +55,14 @@ func (i *instance) onlyOnAdministrators() error {
 		if named := t.Node(m.Number); named.Administrator && connected {
 			host, _, _ := net.SplitHostPort(m.Addr)
 			return fmt.Errorf("%w; ask one, such as %s (node %d on %s)",
-				ErrNotAdministrator, named.Name, m.Number, host)
+				replica.ErrNotAdministrator, named.Name, m.Number, host)
 		}
 	}
 	return t.NotAdministrator()
 }
 
 // isRestrictedHost reports whether a host has a member, but no administrator.
-func (i *instance) isRestrictedHost(host string) bool {
+func (i *Instance) isRestrictedHost(host string) bool {
 	hasMember := false
 	for _, m := range i.id.Locate(i.node.Node().List().Members) {
 		if own, _, _ := net.SplitHostPort(m.Addr); !strings.EqualFold(own, host) {
@@ -79,17 +78,17 @@ func (i *instance) isRestrictedHost(host string) bool {
 
 // newKeySearch returns the search for other members' keys on this node. They matter only while there
 // are rules.
-func (i *instance) newKeySearch() *identity.KeySearch {
+func (i *Instance) newKeySearch() *identity.KeySearch {
 	return &identity.KeySearch{
 		ID:      i.id,
-		Dir:     i.options.Dir,
+		Dir:     i.config.Dir,
 		Members: func() []membership.Member { return i.node.Node().List().Members },
 		Wanted:  func() bool { return i.node.Trust().Enforced() },
 	}
 }
 
 // trustFacts never waits, since it is part of the status.
-func (i *instance) trustFacts() status.Trust {
+func (i *Instance) trustFacts() status.Trust {
 	caughtUp := pace.Closed(i.node.CaughtUp()) // first, so that the report is no older
 	t := status.Trust{Report: i.voter.Report(), Outdated: !caughtUp}
 	if !t.Restricts() {
@@ -108,7 +107,7 @@ func (i *instance) trustFacts() status.Trust {
 }
 
 // trustReport returns this node's own part of the answer to GET /v1/trust.
-func (i *instance) trustReport(ctx context.Context) (admin.Trust, error) {
+func (i *Instance) trustReport(ctx context.Context) (admin.Trust, error) {
 	report, err := i.voter.FreshReport(ctx)
 	if report.Restricts() {
 		i.othersKeys.Refresh()

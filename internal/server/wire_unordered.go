@@ -1,4 +1,4 @@
-package foxmq
+package server
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 )
 
 // newMesh returns this node's part in carrying unordered messages. The node must exist.
-func (i *instance) newMesh() *unordered.Mesh {
+func (i *Instance) newMesh() *unordered.Mesh {
 	mesh := unordered.New(unordered.Config{
 		Self:    i.id.Self,
 		Key:     i.id.Key,
@@ -24,6 +24,6 @@ func (i *instance) newMesh() *unordered.Mesh {
 }
 
 // serveBypass lets the mesh use a link to another node.
-func (i *instance) serveBypass(ctx context.Context, b *gossip.Bypass) error {
+func (i *Instance) serveBypass(ctx context.Context, b *gossip.Bypass) error {
 	return i.mesh.Serve(ctx, b.Peer().Number, b)
 }

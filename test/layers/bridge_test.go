@@ -3,11 +3,11 @@ package layers
 import "testing"
 
 // The clients for Kafka and Redis slow down the linking of every test program that has them.
-func TestOnlyTheRootLinksTheClientsOfBridges(t *testing.T) {
+func TestOnlyTheServerLinksTheClientsOfBridges(t *testing.T) {
 	importers := map[string]string{
 		"internal/bridge/kafka/kafkaconn": "internal/bridge/builtin",
 		"internal/bridge/redis/redisconn": "internal/bridge/builtin",
-		"internal/bridge/builtin":         "",
+		"internal/bridge/builtin":         "internal/server",
 	}
 
 	for name, imported := range imports(t) {

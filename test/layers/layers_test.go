@@ -18,12 +18,12 @@ var folders = []string{
 	"util", "mqtt", "tlsutil", "consensus", "store", "platform", "config",
 	"listener", "addressbook", "client", "cluster", "gossip",
 	"replica", "unordered", "users", "trace", "history",
-	"node", "join", "bridge", "broker", "login", "admin", "migrate", "setup", "deploy",
+	"node", "join", "bridge", "broker", "login", "admin", "server", "migrate", "setup", "deploy",
 }
 
 // apart are folders that must not import some of those before them.
 var apart = map[string][]string{
-	"broker": {"node", "bridge", "gossip/"}, // the halves of a node meet only in the package at the root
+	"broker": {"node", "bridge", "gossip/"}, // the halves of a node meet only in server
 	"bridge": {"node"},
 	"node":   {"gossip/"},        // it declares the transport that it needs
 	"login":  {"node", "bridge"}, // its stores open before the node exists

@@ -1,5 +1,5 @@
 // Package builtin chooses the connector for a bridge's settings. It links the clients for Kafka and
-// Redis, which are large, so only the root package imports it.
+// Redis, which are large, so only package server imports it.
 package builtin
 
 import (

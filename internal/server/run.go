@@ -1,0 +1,108 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/platform"
+)
+
+// Run runs the node until ctx ends, and returns nil after a clean stop. Call it only once.
+func (s *Server) Run(ctx context.Context) error {
+	err := s.runInstances(ctx)
+	s.sources.Close()
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		err = nil
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finished = true
+	s.runErr = err
+	s.inside.Close()
+	s.notifyChange()
+	return err
+}
+
+// runInstances runs one instance after another until ctx ends or an instance fails permanently. A
+// node that has fetched a checkpoint restarts from its disk. A node whose state is unusable
+// restarts without it, and fetches a checkpoint. A node without data restarts when its peers report
+// that the cluster was founded with another address book.
+func (s *Server) runInstances(ctx context.Context) (err error) {
+	c := &s.config
+	if c.Dir == "" {
+		c.Dir, err = os.MkdirTemp("", "foxmq-")
+		if err != nil {
+			return fmt.Errorf("make a temporary directory: %w", err)
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(c.Dir)) }()
+	}
+
+	id, err := identity.Load(c.identity())
+	if err != nil {
+		return err
+	}
+	c.warnOfKeyFile(id)
+	c.Settings.Start(c.facts(ctx, id, s.asked))
+
+	if err := s.joinAtStart(ctx, id); err != nil {
+		return err
+	}
+
+	for {
+		i, err := s.open(id, platform.From(ctx))
+		if err == nil {
+			s.pinPorts(i)
+			s.setInstance(i)
+			err = i.run(ctx, s.inside)
+			s.setInstance(nil)
+			s.hasConnected = s.hasConnected || id.Follower && i.hasConnected()
+		}
+
+		var again bool
+		if id.Follower {
+			again, err = s.prepareFollowerRestart(ctx, id, err)
+		} else {
+			again, err = s.prepareRestart(id, err)
+		}
+		if !again {
+			return err
+		}
+	}
+}
+
+// pinPorts writes the ports that the system has chosen into the configuration, so that later
+// instances listen on the same ones.
+func (s *Server) pinPorts(i *Instance) {
+	c := &s.config.Listeners
+	addrs := map[string]*string{
+		"mqtt":  &c.MQTTAddr,
+		"mqtts": &c.MQTTSAddr,
+		"ws":    &c.WebSocketsAddr,
+		"wss":   &c.SecureWebSocketsAddr,
+		"quic":  &c.QUICAddr,
+	}
+	for name, addr := range addrs {
+		if at := i.listeners.Addr(name); at != nil {
+			*addr = withPortOf(*addr, at)
+		}
+	}
+
+	if i.admin != nil {
+		c.AdminAddr = withPortOf(c.AdminAddr, i.admin.Addr())
+	}
+}
+
+// withPortOf returns addr with its port replaced by the port of the second argument.
+func withPortOf(addr string, at net.Addr) string {
+	host, _, err := net.SplitHostPort(addr)
+	_, port, errAt := net.SplitHostPort(at.String())
+	if err != nil || errAt != nil {
+		return addr
+	}
+	return net.JoinHostPort(host, port)
+}
