@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -23,10 +22,10 @@ func (c *Client) Queue(ctx context.Context, name string) (admin.Queue, error) {
 // SetQueue creates a queue, or changes those of its settings that are not zero.
 func (c *Client) SetQueue(ctx context.Context, name string, settings admin.QueueSettings) error {
 	err := c.change(ctx, http.MethodPut, "/v1/queues/"+pathSegment(name), settings)
-	if err != nil && strings.Contains(err.Error(), `unknown field "at_limit"`) {
+	if IsUnknownField(err, "at_limit") {
 		return hint.With(err, "that node runs an older foxmq, whose queues always drop; upgrade all nodes first")
 	}
-	if err != nil && strings.Contains(err.Error(), "unknown field") {
+	if IsUnknownField(err, "") {
 		return hint.With(err, "that node runs an older foxmq, which lacks this setting; upgrade all nodes first")
 	}
 	return err

@@ -51,6 +51,18 @@ func TestListedNodesThatAreDownLeadToTheOthers(t *testing.T) {
 	}
 }
 
+func TestAFieldThatAnOlderNodeLacksIsRecognized(t *testing.T) {
+	older := answering(t, http.StatusBadRequest, `{"error": "json: unknown field \"at_limit\""}`)
+	err := older.SetQueue(t.Context(), "jobs", admin.QueueSettings{AtLimit: "refuse"})
+
+	if !IsUnknownField(err, "at_limit") || !IsUnknownField(err, "") || !strings.Contains(hint.Of(err), "older") {
+		t.Errorf("%v, with the hint %q, is not recognized", err, hint.Of(err))
+	}
+	if IsUnknownField(err, "limit") || IsUnknownField(nil, "") {
+		t.Error("another field, or no error at all, is recognized")
+	}
+}
+
 func TestRawKeepsUnknownKeys(t *testing.T) {
 	const sent = `{"queues": [{"name": "jobs", "future": 1}]}`
 	raw, err := answering(t, http.StatusOK, sent).Queues(t.Context())

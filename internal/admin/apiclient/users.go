@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -64,7 +63,7 @@ func (c *Client) AddUser(ctx context.Context, name, hash string) (admin.User, er
 // AddUserWithACL adds a user with the rights that the node's Mosquitto files give its name.
 func (c *Client) AddUserWithACL(ctx context.Context, name, hash string) (admin.User, error) {
 	u, err := call[admin.User](ctx, c, http.MethodPost, "/v1/users", admin.User{Name: name, Hash: hash, CopyACL: true})
-	if err != nil && strings.Contains(err.Error(), `unknown field "copy-acl"`) {
+	if IsUnknownField(err, "copy-acl") {
 		err = hint.With(err, "that node runs an older foxmq, on which the user would lose its ACL; upgrade it first")
 	}
 	return u, err
@@ -133,7 +132,7 @@ func (c *Client) Quotas(ctx context.Context, user string) (Raw[admin.AccountList
 // SetQuotas sets or removes quotas of a user.
 func (c *Client) SetQuotas(ctx context.Context, change admin.QuotaChange) error {
 	err := c.change(ctx, http.MethodPut, "/v1/quotas", change)
-	if err == nil || !strings.Contains(err.Error(), `unknown field "at_limit"`) {
+	if !IsUnknownField(err, "at_limit") {
 		return err
 	}
 	if change.AtLimit != command.DropNew.String() || len(change.Quota) == 0 {

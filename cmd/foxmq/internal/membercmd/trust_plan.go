@@ -89,7 +89,7 @@ func draftTrust(ctx context.Context, node *apiclient.Client, request admin.Trust
 	}
 
 	drafted, err := node.DraftTrust(ctx, request)
-	if err != nil && strings.Contains(err.Error(), `unknown field "failover"`) {
+	if apiclient.IsUnknownField(err, "failover") {
 		return drafted, hint.With(fmt.Errorf("%s runs a release that does not know --failover", node.Addr),
 			"ask an upgraded member with --admin-addr, or add the nodes to the scopes by hand")
 	}
