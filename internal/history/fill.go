@@ -271,9 +271,9 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 	failure, offered := errNobody, answers{gap: gap, edge: edge, enough: (len(f.members.Numbers())-1)/3 + 1}
 	peers := f.peers()
 	for i, member := range append(peers, f.store.leavers()...) {
-		witnesses, left := &offered, i >= len(peers)
+		confirmations, left := &offered, i >= len(peers)
 		if left { // it is not among the f+1 who vouch for what cannot be proven
-			witnesses = &answers{gap: gap, edge: edge, enough: math.MaxInt}
+			confirmations = &answers{gap: gap, edge: edge, enough: math.MaxInt}
 		}
 		p, err := f.ask(ctx, member, gap)
 		if err != nil && (!left || len(offered.partial) < offered.enough && f.store.awaits(member, gap)) {
@@ -282,7 +282,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 		if err != nil || p.First == 0 {
 			continue
 		}
-		switch g, err := f.check(witnesses, &p); {
+		switch g, err := f.check(confirmations, &p); {
 		case g != nil:
 			f.source = member
 			return f.store.addFetched(g)

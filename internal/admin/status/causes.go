@@ -91,7 +91,7 @@ func newFinding(p inspect.Problem, hosts membership.Hosts) Finding {
 		f.Text = hosts.Annotate(p.Text)
 	}
 
-	// The hosts of many witnesses would bury the one that has the problem.
+	// The hosts of many reporters would bury the one that has the problem.
 	if !p.Cluster || len(p.Nodes) == 1 {
 		f.Where = hosts.Annotate(f.Where)
 	}
@@ -173,7 +173,7 @@ func (o *outline) addGap(g *gap, p *inspect.Problem) {
 	for _, node := range p.Nodes {
 		o.misses[node] = cmp.Or(o.misses[node], p)
 	}
-	if len(g.witnesses) > 0 { // a follower's word says nothing about a member
+	if len(g.reporters) > 0 { // a follower's word says nothing about a member
 		for _, member := range g.missing {
 			o.at[place{kindMissing, member}] = p
 		}

@@ -14,8 +14,8 @@ import (
 type gap struct {
 	report    inspect.Problem // about the first of them, with the nodes of all reports
 	missing   []int
-	witnesses []int // the members among the nodes that report it
-	cut       bool  // the missing members run, and miss the witnesses in turn
+	reporters []int // the members among the nodes that report it
+	cut       bool  // the missing members run, and miss the reporters in turn
 }
 
 // findGaps sums up the reports of missing members. It returns all other problems unchanged.
@@ -40,12 +40,12 @@ func findGaps(problems []inspect.Problem) (gaps []gap, others []inspect.Problem)
 
 	for _, member := range slices.Sorted(maps.Keys(reports)) {
 		p := reports[member]
-		witnesses := slices.DeleteFunc(slices.Clone(p.Nodes), follower.Is)
+		reporters := slices.DeleteFunc(slices.Clone(p.Nodes), follower.Is)
 		i := slices.IndexFunc(gaps, func(g gap) bool {
-			return slices.Equal(g.witnesses, witnesses) && (len(witnesses) > 0 || slices.Equal(g.report.Nodes, p.Nodes))
+			return slices.Equal(g.reporters, reporters) && (len(reporters) > 0 || slices.Equal(g.report.Nodes, p.Nodes))
 		})
 		if i < 0 {
-			gaps = append(gaps, gap{report: p, missing: []int{member}, witnesses: witnesses})
+			gaps = append(gaps, gap{report: p, missing: []int{member}, reporters: reporters})
 			continue
 		}
 		gaps[i].missing = append(gaps[i].missing, member)
@@ -56,10 +56,10 @@ func findGaps(problems []inspect.Problem) (gaps []gap, others []inspect.Problem)
 
 // joinSides makes one gap of the views from both sides of a cut. It keeps that of the larger side.
 func joinSides(gaps []gap) (joined []gap) {
-	slices.SortStableFunc(gaps, func(a, b gap) int { return cmp.Compare(len(b.witnesses), len(a.witnesses)) })
+	slices.SortStableFunc(gaps, func(a, b gap) int { return cmp.Compare(len(b.reporters), len(a.reporters)) })
 	for _, g := range gaps {
 		i := slices.IndexFunc(joined, func(other gap) bool {
-			return slices.Equal(g.missing, other.witnesses) && slices.Equal(g.witnesses, other.missing)
+			return slices.Equal(g.missing, other.reporters) && slices.Equal(g.reporters, other.missing)
 		})
 		if i < 0 {
 			joined = append(joined, g)
@@ -72,7 +72,7 @@ func joinSides(gaps []gap) (joined []gap) {
 }
 
 // problem returns the gap as one problem. It takes no words from a report, since those of a faulty
-// node would replace those of all witnesses.
+// node would replace those of all reporters.
 func (g *gap) problem() inspect.Problem {
 	p := g.report
 	who := inspect.Numbered("member", g.missing)
@@ -83,7 +83,7 @@ func (g *gap) problem() inspect.Problem {
 	p.Subject, p.Text, p.Remedy = who, who+" "+verb+" not connected", remedy
 
 	if g.cut {
-		others := inspect.Numbered("member", g.witnesses)
+		others := inspect.Numbered("member", g.reporters)
 		p.Text = fmt.Sprintf("%s %s running, but not connected to %s", who, verb, others)
 		p.Remedy = "let UDP pass between their addresses"
 	}
