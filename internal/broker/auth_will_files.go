@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -40,26 +38,6 @@ const MaxFormerFiles = 1024
 
 // reconnectTime is how long a node that has caught up waits before it takes the others for absent.
 const reconnectTime = 10 * time.Second
-
-// followsFile reports whether the client's own rights are those of a file, and names its source.
-func (c *client) followsFile() (source string, follows bool) {
-	var login, rights any = c.first.login, c.first.ownRights()
-	if guest, ok := login.(*replicated.Guest); ok {
-		login, rights = guest.Own(), guest.Own()
-	}
-	if account, ok := login.(interface{ Source() string }); ok {
-		return account.Source(), len(account.Source()) <= command.MaxUser
-	}
-
-	_, follows = rights.(*users.Store)
-	return "", follows
-}
-
-// FilesChanged is UsersChanged for a change that may include Logins.RuleFiles.
-func (b *Broker) FilesChanged() {
-	b.UsersChanged()
-	b.reviews.fileChanged.Raise()
-}
 
 // fileReviewer drops the wills that the files deny. It belongs to followFiles.
 type fileReviewer struct {

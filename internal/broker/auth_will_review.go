@@ -7,13 +7,10 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
-	"github.com/foxmq/foxmq/internal/replica/keyvalue"
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -31,21 +28,6 @@ type willReviews struct {
 
 	fileChanged pace.Signal
 	files       atomic.Uint32 // the latest result of RuleFiles.Checksum
-}
-
-// rulesVersion returns which changes of users are in force on this node.
-func (b *Broker) rulesVersion() *command.RulesVersion {
-	if known := b.reviews.known.Load(); known != nil {
-		return known
-	}
-	return &command.RulesVersion{}
-}
-
-// entryChanged passes an entry to Logins.EntryChanged, and returns its result.
-func (d *dispatcher) entryChanged(e *effect.KeyValue) (usersChanged bool) {
-	usersChanged = d.broker.config.Logins.EntryChanged(e)
-	d.reviews.known.Store(new(keyvalue.VersionAfter(*d.broker.rulesVersion(), e)))
-	return usersChanged
 }
 
 // requestWillReview is called when a command of this node has changed an entry.
@@ -116,26 +98,6 @@ func (b *Broker) deniedWillsOf(m *replica.Machine, changed map[string]bool) (dro
 		drops = append(drops, b.deniedWills(m.CheckedWillsOfUser(user))...)
 	}
 	return drops
-}
-
-// reviewOldWill drops a denied will before the client's CONNECT, whose takeover would publish it.
-// The review after the change of the rules may be under way, or have died with its node.
-func (h *handshake) reviewOldWill() {
-	c, b := h.client, h.client.broker
-	_, inCluster := c.first.login.(*replicated.Login)
-	mayHaveOne := c.isCertifiedUser() || inCluster && c.first.will != nil
-	if !mayHaveOne || !b.supports(level.DeniedWills) {
-		return
-	}
-
-	var drops []command.Command
-	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		drops = b.deniedWills(m.CheckedWillOfClient(c.id))
-	})
-	for _, drop := range drops {
-		// If the stream is full, the CONNECT has to wait too, and the review has more time.
-		_ = b.config.Stream.TrySubmit(*h.connectKey, drop, effect.Token{})
-	}
 }
 
 // deniedWills returns a DropWill for each will that its user's rules deny.

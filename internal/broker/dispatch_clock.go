@@ -57,13 +57,6 @@ func (s *streamClock) lastResult() position {
 	return s.newest
 }
 
-// streamTime converts a value of Broker.elapsed to steady time, gaps included, which nodes can
-// compare. It is known once a command of this node has been applied. Any goroutine may call it.
-func (b *Broker) streamTime(elapsed int64) (t int64, known bool) {
-	estimate := b.clock.read()
-	return estimate.Likely(elapsed)
-}
-
 // setClock updates the stream clock from at least one result, before that is delivered, and returns
 // how many it has used. It stops before a jump of consensus time, which would age the earlier ones.
 func (d *dispatcher) setClock(results []effect.Result) (used int) {

@@ -155,20 +155,3 @@ func (b *Broker) awaitTick(ctx context.Context) {
 		seen = b.clock.lastResult()
 	}
 }
-
-// doubtfulExpiry belongs to a queue entry whose expiry was computed while the clock was in doubt.
-type doubtfulExpiry struct {
-	index     uint64          // clockDoubts.last at that time
-	consensus int64           // the consensus time at which the message expires
-	latest    int64           // when it expires if its result was not late, as a value of Broker.elapsed
-	awaited   context.Context // its end will wake the writer
-	yields    bool            // it waits for no overdue tick, because of a later entry
-}
-
-// doubt returns the doubt about the message's expiry, or nil.
-func (o *outgoing) doubt() *doubtfulExpiry {
-	if o.extras == nil {
-		return nil
-	}
-	return o.extras.doubt
-}

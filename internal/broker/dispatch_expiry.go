@@ -120,3 +120,10 @@ func (d *dispatcher) setExpiry(e *session.Entry[outgoing], ordered, now int64) {
 		e.Message.extras.doubt = &doubtfulExpiry{index: doubted, consensus: ordered + interval, latest: now + left}
 	}
 }
+
+// streamTime converts a value of Broker.elapsed to steady time, gaps included, which nodes can
+// compare. It is known once a command of this node has been applied. Any goroutine may call it.
+func (b *Broker) streamTime(elapsed int64) (t int64, known bool) {
+	estimate := b.clock.read()
+	return estimate.Likely(elapsed)
+}
