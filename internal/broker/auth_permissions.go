@@ -5,13 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/broker/rights"
 	"github.com/foxmq/foxmq/internal/cluster/trust"
 	"github.com/foxmq/foxmq/internal/listener/cause"
-	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/replica/bridges"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
@@ -21,58 +19,37 @@ import (
 // Authorizer decides what a client may do, based on its user name and its client id.
 type Authorizer = users.Rights
 
-// everythingAllowed is the Authorizer of the embedding program's own clients.
-type everythingAllowed struct{}
-
-func (everythingAllowed) MayPublish(_, _, _ string, _ byte, _ bool) bool { return true }
-func (everythingAllowed) MayBid(_, _, _ string, _ byte) bool             { return true }
-func (everythingAllowed) MayAddress(_, _, _ string, _ byte, _ bool) bool { return true }
-func (everythingAllowed) MayRead(_, _, _ string, _ byte) (bool, bool)    { return true, true }
-func (everythingAllowed) MayReceive(_, _, _ string) bool                 { return true }
-func (everythingAllowed) MayJoin(_, _, _, _ string, _ byte) (bool, bool) { return true, true }
-func (everythingAllowed) MayTake(_, _, _, _ string) bool                 { return true }
-func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { return true }
-func (everythingAllowed) PerClient(string) []string                      { return nil }
-
-// decide checks a permission of the client, with the same function that `foxmq user may` uses. It
-// changes q.
-func (c *client) decide(q *users.Question) users.Verdict {
-	q.User = c.user
-	q.Client = c.id
-	q.Program = c.program != nil
-	v := q.Decide(c.standing().rights)
-
-	// A right to a Sparkplug certificate needs the same right to the birth that it copies.
-	if v.May && c.broker.config.Sparkplug {
-		q.Topic = topic.Births(q.Topic)
-		if q.Topic != "" {
-			v.May = q.Decide(c.standing().rights).May
-		}
+// rights returns what the client may do by its latest login.
+func (c *client) rights() rights.Client {
+	return rights.Client{
+		User:     c.user,
+		ID:       c.id,
+		Rules:    c.standing().rights,
+		Program:  c.program != nil,
+		Settings: c.broker.rightsSettings(),
 	}
-	return v
+}
+
+func (b *Broker) rightsSettings() rights.Settings {
+	return rights.Settings{Sparkplug: b.config.Sparkplug, Level: b.config.Level}
+}
+
+// decide checks a permission of the client. It changes q.
+func (c *client) decide(q *users.Question) users.Verdict {
+	r := c.rights()
+	return r.Decide(q)
 }
 
 // mayPublish reports whether the client may publish a message. The argument empty is true if the
 // message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
-	// For most publishes only the rules decide, and a Question would cost more than they do.
-	if !strings.HasPrefix(name, "$") {
-		return c.standing().rights.MayPublish(c.user, c.id, name, qos, retain)
-	}
-
 	// On the topic of a notice, a program may only delete a message from before it was reserved.
 	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
 		return false
 	}
 
-	// A client may clear a Sparkplug certificate, but only a birth may set one.
-	clears := empty && retain
-	if c.broker.config.Sparkplug && !clears && strings.HasPrefix(name, topic.CertificatePrefix) {
-		return false
-	}
-
-	plain := isReserved(name) && !c.broker.supports(level.Queues)
-	return c.decide(&users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
+	r := c.rights()
+	return r.MayPublish(name, qos, retain, empty)
 }
 
 // mayJoin reports whether the client may subscribe to $queue/name/filter. The argument exists is
@@ -208,40 +185,8 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 	return false
 }
 
-// mayReceiveOriginal checks messages that a bridge failed to pass on, and published under
-// bridges.RefusedPrefix instead. A client gets such a message only if it may read the original
-// topic. No client gets one that is being sent back to its bridge (command.ResendPrefix).
+// mayReceiveOriginal checks a message that may be a copy of one on another topic.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
-	if !strings.HasPrefix(name, topic.ProgramPrefix) {
-		return c.mayReceiveBirth(name)
-	}
-
-	// A client's message from before the topic was reserved; the broker's own notices skip
-	// this check.
-	if topic.IsNotice(name) {
-		return !c.broker.supports(level.Notices)
-	}
-	if !strings.HasPrefix(name, bridges.RefusedPrefix) {
-		return !strings.HasPrefix(name, command.ResendPrefix)
-	}
-
-	// The first match was added by the bridge, not the publisher.
-	for key, original := range mqtt.UserProperties(properties).All() {
-		if key != bridges.RefusedFrom {
-			continue
-		}
-
-		// If the original was refused too, by another bridge, the next match names its topic.
-		may := c.standing().rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original)
-		if !may || !strings.HasPrefix(original, bridges.RefusedPrefix) {
-			return may
-		}
-	}
-	return true
-}
-
-// mayReceiveBirth returns false for a Sparkplug certificate whose birth the client may not read.
-func (c *client) mayReceiveBirth(name string) bool {
-	birth, ok := strings.CutPrefix(name, topic.CertificatePrefix)
-	return !ok || !c.broker.config.Sparkplug || c.standing().rights.MayReceive(c.user, c.id, birth)
+	r := c.rights()
+	return r.MayReceiveOriginal(name, properties)
 }

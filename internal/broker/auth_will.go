@@ -133,9 +133,8 @@ func (h *handshake) judgeWillAgain(a *admission) (denied bool) {
 		return false
 	}
 
-	judge := willJudge{owner: &client{broker: c.broker}}
 	will := replica.CheckedWill{ClientID: c.id, User: c.user, Topic: w.topic, QoS: w.qos, Retain: w.retain}
-	if !c.willRevoked() && !judge.denies(will) {
+	if !c.willRevoked() && !c.broker.deniesWill(will) {
 		return false
 	}
 
@@ -183,8 +182,10 @@ func (c *client) recheckWill() {
 	}
 
 	// A new token with fewer rights does not end the will.
+	atFirstLogin := c.rights()
+	atFirstLogin.Rules = c.first.rights
 	permitted := c.mayPublish(w.topic, w.qos, w.retain, false) ||
-		c.atFirstLogin().mayPublish(w.topic, w.qos, w.retain, false)
+		atFirstLogin.MayPublish(w.topic, w.qos, w.retain, false)
 
 	switch {
 	case c.standing().revoked(): // it is closed anyway, and may have no rules left
@@ -200,11 +201,6 @@ func (c *client) recheckWill() {
 	case !c.isCertifiedUser():
 		w.revoked.Store(false)
 	}
-}
-
-// atFirstLogin returns a stand-in for the client with the rights of its first login.
-func (c *client) atFirstLogin() *client {
-	return &client{broker: c.broker, id: c.id, user: c.user, first: standing{rights: c.first.rights}}
 }
 
 // willDropped is called when a DropWill has taken the client's will out of the state.

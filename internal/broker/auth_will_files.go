@@ -148,9 +148,8 @@ func (r *fileReviewer) review(ctx context.Context) {
 		}
 	})
 
-	judge := willJudge{owner: &client{broker: b}}
 	for _, w := range wills {
-		if r.denies(judge, w) && b.mayDropWill(w) {
+		if r.denies(w) && b.mayDropWill(w) {
 			_ = b.config.Stream.Submit(ctx, fair.Key{}, new(w.Drop), effect.Token{}) // fails only if the node stops
 		}
 	}
@@ -165,7 +164,7 @@ func (r *fileReviewer) judges(self int, w replica.CheckedWill) bool {
 	return r.standsIn && !r.present[node] && slices.Contains(r.former, w.Check.Files)
 }
 
-func (r *fileReviewer) denies(judge willJudge, w replica.CheckedWill) bool {
+func (r *fileReviewer) denies(w replica.CheckedWill) bool {
 	if w.Check.Hidden {
 		w.User = r.userOf(w.Owner)
 		if w.User == "" {
@@ -177,7 +176,7 @@ func (r *fileReviewer) denies(judge willJudge, w replica.CheckedWill) bool {
 	}
 
 	rules := r.files.Rules(w.Check.Source, w.User, w.ClientID)
-	return rules != nil && judge.deniesBy(rules, w)
+	return rules != nil && r.broker.deniesWillBy(rules, w)
 }
 
 // userOf returns the user of a password file that has an alias, or "".

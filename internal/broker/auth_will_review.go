@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/foxmq/foxmq/internal/broker/rights"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
@@ -102,28 +103,22 @@ func (b *Broker) deniedWillsOf(m *replica.Machine, changed map[string]bool) (dro
 
 // deniedWills returns a DropWill for each will that its user's rules deny.
 func (b *Broker) deniedWills(wills iter.Seq[replica.CheckedWill]) (drops []command.Command) {
-	judge := willJudge{owner: &client{broker: b}}
 	for w := range wills {
-		if judge.denies(w) && b.mayDropWill(w) {
+		if b.deniesWill(w) && b.mayDropWill(w) {
 			drops = append(drops, new(w.Drop))
 		}
 	}
 	return drops
 }
 
-// willJudge applies the present rules to wills.
-type willJudge struct {
-	owner *client // stands in for each will's client, so that it is judged as at CONNECT
+// deniesWill reports whether the cluster's present rules for its user deny a will.
+func (b *Broker) deniesWill(w replica.CheckedWill) bool {
+	rules := b.config.Logins.ClusterRules(w.User)
+	return rules != nil && !w.Check.NotCluster && b.deniesWillBy(rules, w)
 }
 
-func (j willJudge) denies(w replica.CheckedWill) bool {
-	rules := j.owner.broker.config.Logins.ClusterRules(w.User)
-	return rules != nil && !w.Check.NotCluster && j.deniesBy(rules, w)
-}
-
-func (j willJudge) deniesBy(rules Authorizer, w replica.CheckedWill) bool {
-	j.owner.id = w.ClientID
-	j.owner.user = w.User
-	j.owner.first.rights = rules
-	return !j.owner.mayPublish(w.Topic, w.QoS, w.Retain, false)
+// deniesWillBy judges a will as it would be judged at CONNECT.
+func (b *Broker) deniesWillBy(rules *users.Rules, w replica.CheckedWill) bool {
+	owner := rights.Client{User: w.User, ID: w.ClientID, Rules: rules, Settings: b.rightsSettings()}
+	return !owner.MayPublish(w.Topic, w.QoS, w.Retain, false)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/hookcall"
 	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/broker/rights"
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -127,7 +128,7 @@ func newClient(b *Broker, conn net.Conn) *client {
 	c.program = programOf(conn)
 	c.first.rights = b.config.Logins.Permissions()
 	if c.program != nil {
-		c.first.rights = everythingAllowed{}
+		c.first.rights = rights.Everything{}
 	}
 	return c
 }

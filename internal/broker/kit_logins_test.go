@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/rights"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
 )
@@ -84,7 +85,7 @@ func (f *fakeLogins) Access(conn net.Conn, user, clientID string, from netip.Add
 }
 
 func (f *fakeLogins) Permissions() broker.Authorizer {
-	return cmp.Or[broker.Authorizer](f.permissions, broker.EverythingAllowed)
+	return cmp.Or[broker.Authorizer](f.permissions, rights.Everything{})
 }
 
 func (f *fakeLogins) UserLimits(user string) broker.UserLimits {

@@ -1,12 +1,6 @@
 package broker
 
-import (
-	"strings"
-
-	"github.com/foxmq/foxmq/internal/mqtt/topic"
-	"github.com/foxmq/foxmq/internal/replica/command"
-	"github.com/foxmq/foxmq/internal/users"
-)
+import "github.com/foxmq/foxmq/internal/replica/command"
 
 // The action "first" of the permissions allows only bare bids, which cannot replace a winner.
 
@@ -36,11 +30,8 @@ func (c *client) maySend(in *instructed, name string, qos byte, retain, empty bo
 		return c.mayPublish(name, qos, retain, empty)
 	}
 
-	// Only a birth may set a Sparkplug certificate.
-	if c.broker.config.Sparkplug && strings.HasPrefix(name, topic.CertificatePrefix) {
-		return false
-	}
-	return c.decide(&users.Question{Topic: name, QoS: qos, Retain: true, Bid: true}).May
+	r := c.rights()
+	return r.MayBid(name, qos)
 }
 
 // exceedsBid reports whether the client may only bid, and hooks have made its bid into another
