@@ -86,7 +86,7 @@ func (b *Broker) Put(ctx context.Context, cmd *command.Put) (effect.Outcome, err
 		return 0, err
 	}
 
-	return outcomes[0], b.awaitWillReview(ctx)
+	return outcomes[0], b.reviews.Await(ctx, b.quit)
 }
 
 // Check returns an error if a message is not valid in MQTT, or exceeds the limits for clients.

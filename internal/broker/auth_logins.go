@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/foxmq/foxmq/internal/broker/wills"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
 )
@@ -31,7 +32,7 @@ type Logins interface {
 	// ClusterRules returns the rules that the cluster has for a user, or nil.
 	ClusterRules(user string) *users.Rules
 	// RuleFiles returns the files by which the broker judges wills that have no connection here, or nil.
-	RuleFiles() RuleFiles
+	RuleFiles() wills.RuleFiles
 
 	// AllowsAnonymous reports whether clients without a user name may connect.
 	AllowsAnonymous() bool

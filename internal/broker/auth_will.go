@@ -110,7 +110,7 @@ func (c *client) willCheck(cmd *command.Connect) *command.WillCheck {
 	check := &command.WillCheck{Retain: w.retain, ByFile: byFile, NotCluster: !byCluster}
 	if byFile {
 		check.Source = source
-		check.Files = c.broker.reviews.files.Load()
+		check.Files = c.broker.reviews.FilesChecksum()
 		check.Hidden = hidden
 	}
 	if cmd.User != c.user && !hidden {
@@ -134,7 +134,7 @@ func (h *handshake) judgeWillAgain(a *admission) (denied bool) {
 	}
 
 	will := replica.CheckedWill{ClientID: c.id, User: c.user, Topic: w.topic, QoS: w.qos, Retain: w.retain}
-	if !c.willRevoked() && !c.broker.deniesWill(will) {
+	if !c.willRevoked() && !c.broker.reviews.Denies(will) {
 		return false
 	}
 

@@ -33,7 +33,7 @@ func (d *dispatcher) upgradeWill(c *client) {
 		c.submitDropWill()
 	case w.unsentCheck != nil:
 		cmd := &command.CheckWill{Connection: c.number, Check: *w.unsentCheck}
-		cmd.Check.Files = d.reviews.files.Load() // the present files permit it too
+		cmd.Check.Files = d.reviews.FilesChecksum() // the present files permit it too
 		w.unsentCheck = nil
 		c.outbox.submit(cmd, effect.Token{})
 	}

@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/broker/wills"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -8,7 +11,27 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/keyvalue"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
+
+// newWillReviewer returns the reviewer of the wills that have no connection on this node.
+func (b *Broker) newWillReviewer() *wills.Reviewer {
+	return wills.New(wills.Config{
+		State:    b.config.State,
+		Rules:    b.config.Logins,
+		Settings: b.rightsSettings(),
+		Node:     b.config.Node,
+		CaughtUp: b.config.CaughtUp,
+		MayDrop:  b.mayDropWill,
+		Submit: func(ctx context.Context, cmd command.Command) error {
+			return b.config.Stream.Submit(ctx, fair.Key{}, cmd, effect.Token{})
+		},
+		Order: func(ctx context.Context, commands []command.Command) error {
+			_, err := b.Order(ctx, fair.Key{}, commands...)
+			return err
+		},
+	})
+}
 
 // followsFile reports whether the client's own rights are those of a file, and names its source.
 func (c *client) followsFile() (source string, follows bool) {
@@ -27,12 +50,12 @@ func (c *client) followsFile() (source string, follows bool) {
 // FilesChanged is UsersChanged for a change that may include Logins.RuleFiles.
 func (b *Broker) FilesChanged() {
 	b.UsersChanged()
-	b.reviews.fileChanged.Raise()
+	b.reviews.FilesChanged()
 }
 
 // rulesVersion returns which changes of users are in force on this node.
 func (b *Broker) rulesVersion() *command.RulesVersion {
-	if known := b.reviews.known.Load(); known != nil {
+	if known := b.knownRules.Load(); known != nil {
 		return known
 	}
 	return &command.RulesVersion{}
@@ -41,7 +64,7 @@ func (b *Broker) rulesVersion() *command.RulesVersion {
 // entryChanged passes an entry to Logins.EntryChanged, and returns its result.
 func (d *dispatcher) entryChanged(e *effect.KeyValue) (usersChanged bool) {
 	usersChanged = d.broker.config.Logins.EntryChanged(e)
-	d.reviews.known.Store(new(keyvalue.VersionAfter(*d.broker.rulesVersion(), e)))
+	d.knownRules.Store(new(keyvalue.VersionAfter(*d.broker.rulesVersion(), e)))
 	return usersChanged
 }
 
@@ -57,7 +80,7 @@ func (h *handshake) reviewOldWill() {
 
 	var drops []command.Command
 	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		drops = b.deniedWills(m.CheckedWillOfClient(c.id))
+		drops = b.reviews.Drops(m.CheckedWillOfClient(c.id))
 	})
 	for _, drop := range drops {
 		// If the stream is full, the CONNECT has to wait too, and the review has more time.

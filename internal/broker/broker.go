@@ -128,13 +128,10 @@ func New(config Config) (*Broker, error) {
 		returns:   returns{},
 		leaving:   map[string]chan struct{}{},
 		movedHere: map[string]bool{},
-		reviews:   willReviews{due: pace.NewSignal(), fileChanged: pace.NewSignal()},
+		reviews:   b.newWillReviewer(),
 		clock:     streamClock{doubts: newClockDoubts()},
 		waiting:   waitingPublishes{byID: map[string]*waitingPublisher{}},
 		onMatch:   b.match,
-	}
-	if files := config.Logins.RuleFiles(); files != nil {
-		b.reviews.files.Store(files.Checksum())
 	}
 	return b, nil
 }
@@ -167,8 +164,8 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 
 	// Rights and claims are checked for as long as any client is connected.
 	group.Go(func() error { b.followUsers(b.quit); return nil })
-	group.Go(func() error { b.reviewWills(b.quit); return nil })
-	group.Go(func() error { b.followFiles(b.quit); return nil })
+	group.Go(func() error { b.reviews.FollowUsers(b.quit); return nil })
+	group.Go(func() error { b.reviews.FollowFiles(b.quit); return nil })
 	group.Go(func() error { b.keepProving(b.quit); return nil })
 	group.Go(func() error { b.checkClock(b.quit); return nil })
 	if b.config.StallDispatchLocal {

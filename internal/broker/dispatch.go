@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/broker/wills"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -36,10 +37,12 @@ type dispatcher struct {
 	drops    dropLog
 	restored restoredIDs
 	clock    streamClock
-	reviews  willReviews
+	reviews  *wills.Reviewer
 	machine  *replica.Machine // during Applied, it has already applied the whole batch
 
 	trust *replica.Trust // the rules and nodes that followTrust has last seen
+
+	knownRules atomic.Pointer[command.RulesVersion] // see rulesVersion; any goroutine may read it
 
 	movedHere map[string]bool // the client ids in awaitLateMessages, and whether a message has come
 
@@ -264,7 +267,7 @@ func (d *dispatcher) effect(r *effect.Result, e *effect.Effect) {
 		usersChanged := d.entryChanged(e.KeyValue)
 		d.newUsers = d.newUsers || usersChanged
 		if r.Own {
-			d.requestWillReview(e.KeyValue)
+			d.reviews.EntryChanged(e.KeyValue.Key)
 		}
 	case effect.Marked:
 		usersChanged := d.broker.config.Logins.Marked(e.KeyValue)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/broker/rights"
+	"github.com/foxmq/foxmq/internal/broker/wills"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
 )
@@ -23,7 +24,7 @@ type fakeLogins struct {
 
 	userLimits   func(user string) broker.UserLimits
 	clusterRules func(user string) *users.Rules
-	ruleFiles    broker.RuleFiles
+	ruleFiles    wills.RuleFiles
 	entries      func(*effect.KeyValue) (usersChanged bool)
 
 	allowsAnonymous, ignoresNames, silent func() bool
@@ -102,7 +103,7 @@ func (f *fakeLogins) ClusterRules(user string) *users.Rules {
 	return f.clusterRules(user)
 }
 
-func (f *fakeLogins) RuleFiles() broker.RuleFiles { return f.ruleFiles }
+func (f *fakeLogins) RuleFiles() wills.RuleFiles { return f.ruleFiles }
 
 func (f *fakeLogins) AllowsAnonymous() bool { return f.allowsAnonymous != nil && f.allowsAnonymous() }
 

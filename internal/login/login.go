@@ -31,6 +31,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/wills"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/login/removed"
@@ -77,7 +78,7 @@ type Logins struct {
 
 	config    Config
 	node      Node
-	ruleFiles broker.RuleFiles // nil until Connect
+	ruleFiles wills.RuleFiles // nil until Connect
 
 	// All anonymous clients share these grants, so that their logins allocate none.
 	withoutName, withIgnoredName *broker.Grant

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/wills"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/files"
@@ -19,7 +19,7 @@ import (
 // had, the latest last. Its format is released.
 const formerRulesFile = "former-rules.json"
 
-// ruleFiles implements broker.RuleFiles with permissions.toml and Mosquitto's ACL files.
+// ruleFiles implements wills.RuleFiles with permissions.toml and Mosquitto's ACL files.
 type ruleFiles struct {
 	logins    *Logins
 	node      Node
@@ -28,7 +28,7 @@ type ruleFiles struct {
 }
 
 // RuleFiles returns the files by which the broker judges stored wills. It returns nil before Connect.
-func (l *Logins) RuleFiles() broker.RuleFiles { return l.ruleFiles }
+func (l *Logins) RuleFiles() wills.RuleFiles { return l.ruleFiles }
 
 // Checksum returns a checksum of the rule files, which is equal on nodes that have the same files.
 func (f *ruleFiles) Checksum() uint32 {
@@ -52,7 +52,7 @@ func (f *ruleFiles) Remember(checksum uint32) (former []uint32) {
 	}
 
 	former = slices.DeleteFunc(former, func(c uint32) bool { return c == checksum })
-	former = former[max(0, len(former)-broker.MaxFormerFiles):]
+	former = former[max(0, len(former)-wills.MaxFormerFiles):]
 
 	f.checksums = append(slices.Clone(former), checksum)
 	data, err := json.Marshal(f.checksums)

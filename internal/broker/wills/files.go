@@ -1,4 +1,4 @@
-package broker
+package wills
 
 import (
 	"context"
@@ -6,9 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -39,10 +37,16 @@ const MaxFormerFiles = 1024
 // reconnectTime is how long a node that has caught up waits before it takes the others for absent.
 const reconnectTime = 10 * time.Second
 
-// fileReviewer drops the wills that the files deny. It belongs to followFiles.
+// FilesChanged requests a review, because the RuleFiles may have changed.
+func (r *Reviewer) FilesChanged() { r.fileChanged.Raise() }
+
+// FilesChecksum returns the checksum that the RuleFiles had when the latest review began.
+func (r *Reviewer) FilesChecksum() uint32 { return r.files.Load() }
+
+// fileReviewer drops the wills that the files deny. It belongs to FollowFiles.
 type fileReviewer struct {
-	broker *Broker
-	files  RuleFiles
+	reviewer *Reviewer
+	files    RuleFiles
 
 	former   []uint32 // earlier checksums of the files, the oldest first
 	present  map[int]bool
@@ -50,48 +54,48 @@ type fileReviewer struct {
 	byAlias  map[string]string // the files' users; nil until a will needs them
 }
 
-// followFiles reviews wills when the files change or a node leaves, until ctx ends.
-func (b *Broker) followFiles(ctx context.Context) {
-	r := &fileReviewer{broker: b, files: b.config.Logins.RuleFiles()}
-	if r.files == nil {
+// FollowFiles reviews wills when the files change or a node leaves, until ctx ends.
+func (r *Reviewer) FollowFiles(ctx context.Context) {
+	f := &fileReviewer{reviewer: r, files: r.config.Rules.RuleFiles()}
+	if f.files == nil {
 		return
 	}
-	r.review(ctx) // the files may have changed while the node was stopped
+	f.review(ctx) // the files may have changed while the node was stopped
 
 	// Until the others have connected, they would all seem to be away.
-	beforeStart := r.files.Remember(b.reviews.files.Load())
+	beforeStart := f.files.Remember(r.files.Load())
 	var caughtUp <-chan struct{}
 	var reconnected <-chan time.Time
-	if len(beforeStart) > 0 && b.config.CaughtUp != nil {
-		caughtUp = b.config.CaughtUp()
+	if len(beforeStart) > 0 && r.config.CaughtUp != nil {
+		caughtUp = r.config.CaughtUp()
 	}
 
 	for {
 		var poll <-chan time.Time
-		if len(r.former) > 0 {
+		if len(f.former) > 0 {
 			poll = time.After(pace.Next(time.Second))
 		}
 
 		select {
 		case <-ctx.Done():
 			return
-		case <-b.reviews.fileChanged:
-			r.noteFiles()
-			r.noteNodes(ctx)
-			r.review(ctx)
+		case <-r.fileChanged:
+			f.noteFiles()
+			f.noteNodes(ctx)
+			f.review(ctx)
 		case <-caughtUp:
 			caughtUp = nil
 			reconnected = time.After(reconnectTime)
-			r.review(ctx) // the first review lacked the wills after the checkpoint
+			f.review(ctx) // the first review lacked the wills after the checkpoint
 		case <-reconnected:
-			if b.config.State.Stalled() {
+			if r.config.State.Stalled() {
 				reconnected = time.After(reconnectTime)
 			} else {
-				r.reviewOnce(ctx, beforeStart)
+				f.reviewOnce(ctx, beforeStart)
 			}
 		case <-poll:
-			if r.noteNodes(ctx) {
-				r.review(ctx)
+			if f.noteNodes(ctx) {
+				f.review(ctx)
 			}
 		}
 	}
@@ -99,93 +103,93 @@ func (b *Broker) followFiles(ctx context.Context) {
 
 // reviewOnce stands in for the nodes that are away now, and had files with one of the checksums. A
 // node that still runs with such files may differ on purpose, and keeps its wills if it fails later.
-func (r *fileReviewer) reviewOnce(ctx context.Context, checksums []uint32) {
-	r.noteNodes(ctx)
+func (f *fileReviewer) reviewOnce(ctx context.Context, checksums []uint32) {
+	f.noteNodes(ctx)
 
-	once := *r
-	once.former = slices.Concat(checksums, r.former)
+	once := *f
+	once.former = slices.Concat(checksums, f.former)
 	once.review(ctx)
 }
 
-func (r *fileReviewer) noteFiles() {
-	r.byAlias = nil
+func (f *fileReviewer) noteFiles() {
+	f.byAlias = nil
 
-	now := r.files.Checksum()
-	if before := r.broker.reviews.files.Swap(now); before != now {
-		r.former = append(r.former, before)
-		r.former = r.former[max(0, len(r.former)-MaxFormerFiles):]
-		r.files.Remember(now)
+	now := f.files.Checksum()
+	if before := f.reviewer.files.Swap(now); before != now {
+		f.former = append(f.former, before)
+		f.former = f.former[max(0, len(f.former)-MaxFormerFiles):]
+		f.files.Remember(now)
 	}
 }
 
 // noteNodes reports whether this node stands in for more nodes than before.
-func (r *fileReviewer) noteNodes(ctx context.Context) (more bool) {
-	present, standsIn := r.files.Present(ctx)
+func (f *fileReviewer) noteNodes(ctx context.Context) (more bool) {
+	present, standsIn := f.files.Present(ctx)
 
 	// A node without a quorum may be the one that is away, and one that stops has got no answers.
-	standsIn = standsIn && !r.broker.config.State.Stalled() && ctx.Err() == nil
+	standsIn = standsIn && !f.reviewer.config.State.Stalled() && ctx.Err() == nil
 
-	more = !r.standsIn
-	for node := range r.present {
+	more = !f.standsIn
+	for node := range f.present {
 		more = more || !present[node]
 	}
 
-	r.present = present
-	r.standsIn = standsIn
+	f.present = present
+	f.standsIn = standsIn
 	return more && standsIn
 }
 
-func (r *fileReviewer) review(ctx context.Context) {
-	b := r.broker
-	self := b.config.Node()
+func (f *fileReviewer) review(ctx context.Context) {
+	config := &f.reviewer.config
+	self := config.Node()
 
 	var wills []replica.CheckedWill
-	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+	_ = config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		for w := range m.CheckedWills {
-			if w.Check.ByFile && r.judges(self, w) {
+			if w.Check.ByFile && f.judges(self, w) {
 				wills = append(wills, w)
 			}
 		}
 	})
 
 	for _, w := range wills {
-		if r.denies(w) && b.mayDropWill(w) {
-			_ = b.config.Stream.Submit(ctx, fair.Key{}, new(w.Drop), effect.Token{}) // fails only if the node stops
+		if f.denies(w) && config.MayDrop(w) {
+			_ = config.Submit(ctx, new(w.Drop)) // fails only if the node stops
 		}
 	}
 }
 
 // judges reports whether a will is for this node to review.
-func (r *fileReviewer) judges(self int, w replica.CheckedWill) bool {
+func (f *fileReviewer) judges(self int, w replica.CheckedWill) bool {
 	node := int(w.Drop.Node)
 	if node == self {
-		return w.Delayed // the others end with their connection, which recheckWill covers
+		return w.Delayed // the others end with their connection, which the broker checks
 	}
-	return r.standsIn && !r.present[node] && slices.Contains(r.former, w.Check.Files)
+	return f.standsIn && !f.present[node] && slices.Contains(f.former, w.Check.Files)
 }
 
-func (r *fileReviewer) denies(w replica.CheckedWill) bool {
+func (f *fileReviewer) denies(w replica.CheckedWill) bool {
 	if w.Check.Hidden {
-		w.User = r.userOf(w.Owner)
+		w.User = f.userOf(w.Owner)
 		if w.User == "" {
 			return false
 		}
 	}
-	if !w.Check.NotCluster && r.broker.config.Logins.ClusterRules(w.User) != nil {
+	if !w.Check.NotCluster && f.reviewer.config.Rules.ClusterRules(w.User) != nil {
 		return false
 	}
 
-	rules := r.files.Rules(w.Check.Source, w.User, w.ClientID)
-	return rules != nil && r.broker.deniesWillBy(rules, w)
+	rules := f.files.Rules(w.Check.Source, w.User, w.ClientID)
+	return rules != nil && f.reviewer.deniesBy(rules, w)
 }
 
 // userOf returns the user of a password file that has an alias, or "".
-func (r *fileReviewer) userOf(alias string) string {
-	if r.byAlias == nil {
-		r.byAlias = map[string]string{}
-		for _, name := range r.files.Users() {
-			r.byAlias[logging.Alias(name)] = name
+func (f *fileReviewer) userOf(alias string) string {
+	if f.byAlias == nil {
+		f.byAlias = map[string]string{}
+		for _, name := range f.files.Users() {
+			f.byAlias[logging.Alias(name)] = name
 		}
 	}
-	return r.byAlias[alias]
+	return f.byAlias[alias]
 }
