@@ -36,7 +36,7 @@ func (b *Broker) WithDeadline(ctx context.Context) context.Context {
 	}
 
 	const longest = 365 * 24 * time.Hour // keeps the sum from overflowing
-	estimate := b.clock.read()
+	estimate := b.clock.Read()
 	local := b.elapsed() + int64(min(time.Until(end), longest))
 	return timely.With(ctx, max(0, estimate.Earliest(local)))
 }

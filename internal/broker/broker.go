@@ -16,6 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/hookcall"
 	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/broker/streamclock"
 	"github.com/foxmq/foxmq/internal/broker/throttle"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -129,7 +130,7 @@ func New(config Config) (*Broker, error) {
 		leaving:   map[string]chan struct{}{},
 		movedHere: map[string]bool{},
 		reviews:   b.newWillReviewer(),
-		clock:     streamClock{doubts: newClockDoubts()},
+		clock:     streamclock.NewTracker(b.stopwatch, b.caughtUp),
 		waiting:   waitingPublishes{byID: map[string]*waitingPublisher{}},
 		onMatch:   b.match,
 	}
@@ -167,7 +168,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	group.Go(func() error { b.reviews.FollowUsers(b.quit); return nil })
 	group.Go(func() error { b.reviews.FollowFiles(b.quit); return nil })
 	group.Go(func() error { b.keepProving(b.quit); return nil })
-	group.Go(func() error { b.checkClock(b.quit); return nil })
+	group.Go(func() error { b.clock.Check(b.quit, b.CatchUp, b.config.State.Stalled); return nil })
 	if b.config.StallDispatchLocal {
 		group.Go(func() error { b.watchForStalls(ctx); return nil })
 	}
@@ -231,4 +232,4 @@ func (b *Broker) handle(conn net.Conn, after mark) {
 
 // elapsed reads the broker's clock: nanoseconds since the broker was created. The clock is
 // monotonic, never 0, and includes suspensions of the computer.
-func (b *Broker) elapsed() int64 { return int64(b.stopwatch.Elapsed()) + 1 }
+func (b *Broker) elapsed() int64 { return streamclock.Local(b.stopwatch.Elapsed()) }

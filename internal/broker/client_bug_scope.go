@@ -24,9 +24,10 @@ var sharedCode = []string{
 	// These change what all clients use.
 	"broker/ban.", "broker/quota.", "broker/throttle.",
 	"broker/hookcall.(*Watcher)", "broker/hookcall.(*Call).RunBlocking", "broker/netio.(*Arrivals)",
+	"broker/streamclock.(*Tracker)", "broker/streamclock.(*doubts)",
 	"broker.(*Broker).enter", "broker.(*Broker).leave", "broker.(*Broker).closeAll", "broker.(*connTable)",
 	"broker.(*earlyAttempts)", "broker.(*resumeTurns)", "broker.(*markedListener)", "broker.(*program)",
-	"broker.(*dispatcher)", "broker.(*streamClock)", "broker.(*clockDoubts)", "broker.(*waitingPublishes)",
+	"broker.(*dispatcher)", "broker.(*waitingPublishes)",
 	"broker.(*queueTotal)", "broker.(*trustRefusals)", "broker.(*Broker).TrustRefusals",
 	"broker.(*Broker).deliverBatch", "broker.(*matching)", "broker.(*unorderedIndex)", "broker.(*bypassRules)",
 	"broker.(*unorderedClient).setFull",

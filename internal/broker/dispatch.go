@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/broker/streamclock"
 	"github.com/foxmq/foxmq/internal/broker/wills"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -36,7 +37,7 @@ type dispatcher struct {
 	pubrecs  pubrecLog
 	drops    dropLog
 	restored restoredIDs
-	clock    streamClock
+	clock    *streamclock.Tracker
 	reviews  *wills.Reviewer
 	machine  *replica.Machine // during Applied, it has already applied the whole batch
 
@@ -49,7 +50,8 @@ type dispatcher struct {
 	sessionLimit atomic.Int64  // the machine's present Limits.Queue; the clients' goroutines read it too
 	lastIndex    atomic.Uint64 // the machine's present index, for the listeners' marks
 
-	now      int64     // when the current batch of results arrived, as a value of Broker.elapsed
+	now      int64 // when the current batch of results arrived, as a value of Broker.elapsed
+	current  resultTimes
 	serial   uint64    // counts the messages that were matched; identifies the current one
 	hits     []*client // the clients that get the current message
 	from     string    // the client id of the current message's publisher
@@ -137,9 +139,9 @@ func (d *dispatcher) Applied(results []effect.Result) {
 
 		r := &results[i]
 		d.beginResult(r)
-		d.clock.time = r.Time
-		d.clock.gaps = r.Gaps
-		d.clock.shift = r.Shift
+		d.current.time = r.Time
+		d.current.gaps = r.Gaps
+		d.current.shift = r.Shift
 		if r.Own && d.broker.lastOwn.Load() != d.now {
 			d.broker.lastOwn.Store(d.now)
 		}
@@ -374,7 +376,7 @@ func (d *dispatcher) deliverToHits(m *command.Message, at position, now int64) {
 		e.Retain = m.Retain && h.retain
 		e.Size = e.Message.size()
 		if m.HasExpiry { // saves most deliveries a call
-			d.setExpiry(&e, d.clock.time, now)
+			d.setExpiry(&e, d.current.time, now)
 		}
 		if c.outbox.accepts(&e, at.index) {
 			d.push(c, &e)

@@ -15,12 +15,25 @@ import (
 // and the delivering node the time since. Each takes the bound of the stream clock that makes the
 // message younger, so that none is dropped too soon.
 
+// resultTimes are the fields of the same names of the current effect.Result.
+type resultTimes struct{ time, gaps, shift int64 }
+
+// setClock is Tracker.Update for the current batch.
+func (d *dispatcher) setClock(results []effect.Result) (used int) {
+	// Ask before the tracker locks, since the node holds its own locks when it calls ExpectedTime.
+	var reached uint64
+	if clusterIndex := d.broker.config.ClusterIndex; clusterIndex != nil {
+		reached = clusterIndex()
+	}
+	return d.clock.Update(results, reached, d.now)
+}
+
 // arrival converts a value of Broker.elapsed for command.Publish.Arrived.
 func (b *Broker) arrival(elapsed int64) int64 {
 	if !b.supports(level.ArrivalTimes) {
 		return 0
 	}
-	estimate := b.clock.read()
+	estimate := b.clock.Read()
 	latest, _ := estimate.Highest(elapsed)
 	return max(0, latest)
 }
@@ -31,18 +44,10 @@ func (b *Broker) Arrival(ago time.Duration) int64 { return b.arrival(b.elapsed()
 // Age returns how long ago a steady time was, at least. It waits for a check of the clock, so
 // the apply goroutine must not call it.
 func (b *Broker) Age(ordered time.Time) time.Duration {
-	doubts := b.clock.doubts
-	index := doubts.last.Load()
-	for index != 0 && ordered.UnixNano() >= doubts.settledUpTo().time {
-		news, overdue := doubts.hurry(b.quit, index)
-		if news == nil || overdue {
-			break
-		}
-		<-news.Done()
-	}
+	b.clock.AwaitCheck(b.quit, ordered.UnixNano())
 
-	estimate := b.clock.read()
-	lag := b.clock.lagAt(ordered.UnixNano())
+	estimate := b.clock.Read()
+	lag := b.clock.LagAt(ordered.UnixNano())
 	return time.Duration(estimate.Age(ordered.UnixNano(), lag, b.elapsed()))
 }
 
@@ -52,7 +57,7 @@ func (b *Broker) pastLag(ordered int64, item *leaf.Item) int64 {
 	if item.Expiry == 0 || !b.supports(level.ArrivalTimes) {
 		return 0
 	}
-	return b.clock.lagAt(ordered)
+	return b.clock.LagAt(ordered)
 }
 
 // markArrival gives a publish an arrival time if it needs one and has none. A hook may have added or
@@ -81,7 +86,7 @@ func (b *Broker) ExpectedTime() int64 {
 	if !b.supports(level.ArrivalTimes) {
 		return 0
 	}
-	estimate := b.clock.read()
+	estimate := b.clock.Read()
 	return max(0, estimate.Expected(b.elapsed()))
 }
 
@@ -104,17 +109,17 @@ func (d *dispatcher) setExpiry(e *session.Entry[outgoing], ordered, now int64) {
 		return
 	}
 
-	ordered += d.clock.gaps - d.clock.shift
-	age := d.clock.estimate.Age(ordered, m.Lag(), now)
+	ordered += d.current.gaps - d.current.shift
+	age := d.clock.Age(ordered, m.Lag(), now)
 	e.Expires = max(1, now+interval-age)
 
-	doubted := d.clock.doubts.last.Load()
+	doubted := d.clock.Doubted()
 	if doubted == 0 {
 		return
 	}
 
 	// There is no doubt if later transactions show that the message has expired.
-	left := ordered + interval - d.clock.newest.time
+	left := ordered + interval - d.clock.LastTime()
 	if left > 0 {
 		e.Message.extras = cmp.Or(e.Message.extras, &entryExtras{})
 		e.Message.extras.doubt = &doubtfulExpiry{index: doubted, consensus: ordered + interval, latest: now + left}
@@ -124,6 +129,6 @@ func (d *dispatcher) setExpiry(e *session.Entry[outgoing], ordered, now int64) {
 // streamTime converts a value of Broker.elapsed to steady time, gaps included, which nodes can
 // compare. It is known once a command of this node has been applied. Any goroutine may call it.
 func (b *Broker) streamTime(elapsed int64) (t int64, known bool) {
-	estimate := b.clock.read()
+	estimate := b.clock.Read()
 	return estimate.Likely(elapsed)
 }

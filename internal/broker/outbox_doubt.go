@@ -20,23 +20,23 @@ func (o *outbox) awaitsClock(now int64) bool {
 	// A node that works off a backlog fills queues quickly, and waiting would overflow them.
 	hasRoom := !o.session.HalfFull() && !o.crowded.Load()
 	if hasRoom && e.Expires <= now && now < doubt.latest {
-		news, overdue := b.clock.doubts.hurry(b.quit, doubt.index)
+		news, overdue := b.clock.Hurry(b.quit, doubt.index)
 		if news != nil && (!overdue || doubt.awaited == news || o.mayWaitLonger(doubt, now)) {
 			o.wakeAfter(news, doubt, now)
 			return true
 		}
 	}
 
-	estimate := b.clock.read()
+	estimate := b.clock.Read()
 	corrected := now + doubt.consensus - estimate.Earliest(now)
 	e.Expires = max(e.Expires, min(corrected, doubt.latest))
 	return false
 }
 
 // mayWaitLonger reports whether the next message goes on waiting for an overdue tick. It searches
-// the queue, so it is called only once for each context from hurry. The caller holds mu.
+// the queue, so it is called only once for each context from Hurry. The caller holds mu.
 func (o *outbox) mayWaitLonger(doubt *doubtfulExpiry, now int64) bool {
-	hasExpired := o.client.broker.clock.lastResult().time >= doubt.consensus
+	hasExpired := o.client.broker.clock.LastTime() >= doubt.consensus
 	if hasExpired || doubt.yields {
 		return false
 	}
@@ -86,7 +86,7 @@ func (o *outbox) wakeAfter(news context.Context, doubt *doubtfulExpiry, now int6
 
 // doubtfulExpiry belongs to a queue entry whose expiry was computed while the clock was in doubt.
 type doubtfulExpiry struct {
-	index     uint64          // clockDoubts.last at that time
+	index     uint64          // Tracker.Doubted at that time
 	consensus int64           // the consensus time at which the message expires
 	latest    int64           // when it expires if its result was not late, as a value of Broker.elapsed
 	awaited   context.Context // its end will wake the writer

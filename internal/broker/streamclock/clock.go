@@ -11,7 +11,10 @@
 // Both bounds widen as they get older, since clocks drift. No wall clock is compared.
 //
 // All times are in ns. Consensus times are without corrections (effect.Result.SteadyTime). Local
-// times are positive readings of any steady clock. The package reads no clock itself.
+// times are positive readings of any steady clock.
+//
+// Clock and Lags are the arithmetic, and read no clock. A Tracker feeds them with a node's results,
+// and orders a tick when it doubts the estimate.
 package streamclock
 
 import "time"

@@ -1,4 +1,4 @@
-package broker
+package streamclock
 
 import (
 	"context"
@@ -25,8 +25,8 @@ const (
 	stalledTickPatience = 2 * time.Second // on a node without a quorum
 )
 
-// clockDoubts tracks the results whose age is in doubt. It is safe for concurrent use.
-type clockDoubts struct {
+// doubts tracks the results whose age is in doubt. It is safe for concurrent use.
+type doubts struct {
 	raised  pace.Signal   // a tick is needed
 	awaited pace.Signal   // a message waits for it
 	last    atomic.Uint64 // the index of the last result in doubt, or 0; changed under mu
@@ -41,12 +41,8 @@ type clockDoubts struct {
 	tell    context.CancelFunc
 }
 
-func newClockDoubts() *clockDoubts {
-	return &clockDoubts{raised: pace.NewSignal(), awaited: pace.NewSignal()}
-}
-
 // raise puts the result at an index in doubt.
-func (d *clockDoubts) raise(index uint64) {
+func (d *doubts) raise(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -56,7 +52,7 @@ func (d *clockDoubts) raise(index uint64) {
 }
 
 // confirm settles the results up to a position, because an own command has checked the clock.
-func (d *clockDoubts) confirm(upTo position) {
+func (d *doubts) confirm(upTo position) {
 	if d.unchecked.Load() == 0 {
 		return
 	}
@@ -71,14 +67,14 @@ func (d *clockDoubts) confirm(upTo position) {
 }
 
 // assumeLate settles the results up to a position without a check.
-func (d *clockDoubts) assumeLate(upTo position) {
+func (d *doubts) assumeLate(upTo position) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.settle(upTo)
 }
 
 // settle ends the doubts about the results up to a position. The caller holds mu.
-func (d *clockDoubts) settle(upTo position) {
+func (d *doubts) settle(upTo position) {
 	if upTo.index > d.settled.index {
 		d.settled = upTo
 	}
@@ -97,16 +93,13 @@ func (d *clockDoubts) settle(upTo position) {
 	}
 }
 
-func (d *clockDoubts) settledUpTo() position {
+func (d *doubts) settledUpTo() position {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.settled
 }
 
-// hurry asks for a tick at once, and returns a context that ends when the doubt at an index may
-// have been settled. That is nil if the clock has been checked. Overdue means that the doubt was
-// settled without a check.
-func (d *clockDoubts) hurry(quit context.Context, index uint64) (news context.Context, overdue bool) {
+func (d *doubts) hurry(quit context.Context, index uint64) (news context.Context, overdue bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -120,38 +113,61 @@ func (d *clockDoubts) hurry(quit context.Context, index uint64) (news context.Co
 	return d.news, index <= d.settled.index
 }
 
-// checkClock orders a tick whenever the stream clock is in doubt, one at a time, until ctx ends.
-func (b *Broker) checkClock(ctx context.Context) {
-	doubts := b.clock.doubts
-	for pace.Await(ctx, doubts.raised) {
-		if doubts.unchecked.Load() == 0 {
+// Doubted returns the index of the last result in doubt, or 0.
+func (t *Tracker) Doubted() uint64 { return t.doubts.last.Load() }
+
+// Hurry asks for a tick at once, and returns a context that ends when the doubt at an index may
+// have been settled. That is nil if the clock has been checked. Overdue means that the doubt was
+// settled without a check.
+func (t *Tracker) Hurry(quit context.Context, index uint64) (news context.Context, overdue bool) {
+	return t.doubts.hurry(quit, index)
+}
+
+// AwaitCheck waits until the age of a consensus time is no longer in doubt, or quit ends. The apply
+// goroutine must not call it.
+func (t *Tracker) AwaitCheck(quit context.Context, consensus int64) {
+	index := t.Doubted()
+	for index != 0 && consensus >= t.doubts.settledUpTo().time {
+		news, overdue := t.Hurry(quit, index)
+		if news == nil || overdue {
+			return
+		}
+		<-news.Done()
+	}
+}
+
+// Check orders a tick whenever the clock is in doubt, one at a time, until ctx ends. The function
+// tick submits one and waits until it is applied; stalled reports whether the node has no quorum.
+func (t *Tracker) Check(ctx context.Context, tick func(context.Context) error, stalled func() bool) {
+	for pace.Await(ctx, t.doubts.raised) {
+		if t.doubts.unchecked.Load() == 0 {
 			continue // another own command has settled it
 		}
 
 		begun := time.Now()
-		checked := b.clock.lastResult()
-		b.awaitTick(ctx)
-		doubts.confirm(checked)
+		checked := t.lastResult()
+		t.awaitTick(ctx, tick, stalled)
+		t.doubts.confirm(checked)
 
-		doubts.awaited.Wait(ctx, min(checkPauseFactor*time.Since(begun), longestCheckPause))
+		t.doubts.awaited.Wait(ctx, min(checkPauseFactor*time.Since(begun), longestCheckPause))
 	}
 }
 
 // awaitTick orders a tick. While that is overdue it settles the doubts, so that queues can move on.
-func (b *Broker) awaitTick(ctx context.Context) {
+func (t *Tracker) awaitTick(ctx context.Context, tick func(context.Context) error, stalled func() bool) {
 	pending, done := context.WithCancel(context.Background())
 	go func() {
 		defer done()
-		_ = b.CatchUp(ctx) // fails only if the node stops
+		_ = tick(ctx) // fails only if the node stops
 	}()
 
 	// Results that end a long standstill get a second too, since the tick is probably right behind.
 	var seen position
 	for begun := time.Now(); pace.Sleep(pending, time.Second); {
 		waited := time.Since(begun)
-		if waited >= tickPatience || waited >= stalledTickPatience && b.config.State.Stalled() {
-			b.clock.doubts.assumeLate(seen)
+		if waited >= tickPatience || waited >= stalledTickPatience && stalled() {
+			t.doubts.assumeLate(seen)
 		}
-		seen = b.clock.lastResult()
+		seen = t.lastResult()
 	}
 }
