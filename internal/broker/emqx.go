@@ -69,7 +69,7 @@ func (c *client) checkExclusive(s *mqtt.Subscription) error {
 	switch {
 	case !c.broker.config.EMQXTopics || !strings.HasPrefix(s.Filter, topic.ExclusivePrefix):
 	case !c.broker.supports(level.ExclusiveFilters):
-		return needsLevel(level.ExclusiveFilters, emqxExclusive)
+		return level.TooLow(level.ExclusiveFilters, emqxExclusive)
 	case s.NoLocal:
 		return errExclusiveNoLocal
 	}

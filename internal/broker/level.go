@@ -1,10 +1,14 @@
 package broker
 
-import (
-	"fmt"
+import "github.com/foxmq/foxmq/internal/replica"
 
-	"github.com/foxmq/foxmq/internal/replica"
-)
+// level returns the level of the state machine.
+func (b *Broker) level() uint64 {
+	if b.config.Level == nil {
+		return 1
+	}
+	return b.config.Level()
+}
 
 // supports reports whether the state machine's level has a feature, which is a constant of package
 // level.
@@ -21,10 +25,4 @@ func (b *Broker) requireLevel(feature uint64) error {
 		return ErrLevel
 	}
 	return err
-}
-
-// needsLevel returns the error for a feature that the state machine's level does not have yet. The
-// client asked for the feature by this name.
-func needsLevel(feature uint64, name string) error {
-	return fmt.Errorf("%.200s needs machine level %d; upgrade all nodes", name, feature)
 }

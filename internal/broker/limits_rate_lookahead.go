@@ -224,8 +224,8 @@ func (s *slowdown) keepsConnection(p mqtt.Publish) bool {
 		if err != nil {
 			return false
 		}
-		if in != nil && in.atomic != nil {
-			return !slices.ContainsFunc(in.atomic.messages, func(e envelope.Message) bool {
+		if in != nil && in.Atomic != nil {
+			return !slices.ContainsFunc(in.Atomic.Messages, func(e envelope.Message) bool {
 				return c.isClosedFor(in, &command.Message{
 					Topic: e.Topic, Payload: e.Payload, Properties: e.Properties, QoS: p.QoS, Retain: e.Retain,
 				})

@@ -69,7 +69,7 @@ func (r *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decid
 	case !topic.IsNotice(filter):
 		return 0, false
 	case !r.client.broker.supports(level.Notices):
-		return r.refusal(mqtt.ImplementationSpecificError, needsLevel(level.Notices, filter)), true
+		return r.refusal(mqtt.ImplementationSpecificError, level.TooLow(level.Notices, filter)), true
 	case filter != s.Filter:
 		return r.refusal(mqtt.TopicFilterInvalid, errSharedNotice), true
 	}
@@ -86,7 +86,7 @@ func (r *request) switchedOn(p *mqtt.Subscribe, property string, feature uint64)
 		switch {
 		case name != property:
 		case !r.client.broker.supports(feature):
-			err = needsLevel(feature, name)
+			err = level.TooLow(feature, name)
 		case value != "1":
 			err = fmt.Errorf("%s has a value other than 1; set it to 1 or leave it out", name)
 		default:

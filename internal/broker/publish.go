@@ -140,7 +140,7 @@ func (pub *publisher) process(p *mqtt.Publish, token effect.Token) error {
 		in.verdict.reason = bad.Error()
 		return pub.refuseInstructed(token, mqtt.ImplementationSpecificError)
 	}
-	if in := instructedBy(token); in != nil && in.atomic != nil {
+	if in := instructedBy(token); in != nil && in.Atomic != nil {
 		return pub.submitAtomic(p, token)
 	}
 
@@ -277,7 +277,7 @@ func (pub *publisher) topicOf(p *mqtt.Publish) string {
 func getsAnswer(token effect.Token) bool {
 	in := instructedBy(token)
 	_, p := trackedBy(token)
-	return token.Kind > 0 || p != nil || in != nil && in.reply
+	return token.Kind > 0 || p != nil || in != nil && in.Reply
 }
 
 // refuse refuses an invalid publish. Without an answer, and always in MQTT 3, that is only possible

@@ -52,10 +52,10 @@ func (in *instructed) decide(r *effect.Result, drops *dropLog) {
 	case effect.Repeated:
 		*v = repetitionOf(r.Answer, drops)
 	case effect.Unmet:
-		v.failed = in.texts[r.Answer.Failed]
+		v.failed = in.Texts[r.Answer.Failed]
 		v.reason = fmt.Sprintf("the condition %.200q does not hold", v.failed)
 	case effect.Full, effect.Refused:
-		if in.atomic != nil {
+		if in.Atomic != nil {
 			v.reason = atomicWithoutRoom(r)
 		}
 	}
@@ -149,7 +149,7 @@ func (d *dispatcher) answerInstructed(c *client, in *instructed, r *effect.Resul
 	case r.Outcome == effect.Forbidden:
 		c.closeForbidden()
 		return
-	case v.code == mqtt.QuotaExceeded && (r.Token.Kind > 0 || !in.reply):
+	case v.code == mqtt.QuotaExceeded && (r.Token.Kind > 0 || !in.Reply):
 		d.refused(c, r, c.explainAck(v))
 	case r.Token.Kind == 0: // QoS 0 has no acknowledgement
 	case in.Quiet:
@@ -159,7 +159,7 @@ func (d *dispatcher) answerInstructed(c *client, in *instructed, r *effect.Resul
 	}
 
 	d.wakeLater(c)
-	if in.reply {
+	if in.Reply {
 		d.tell(c, in.result())
 	}
 }
@@ -183,7 +183,7 @@ func (in *instructed) result() *command.Message {
 	}{
 		OK:        !v.code.Failed(),
 		Code:      byte(v.code),
-		Topic:     in.topic,
+		Topic:     in.ReplyTopic,
 		Index:     v.at.index,
 		Number:    v.at.number,
 		Failed:    v.failed,
@@ -191,8 +191,8 @@ func (in *instructed) result() *command.Message {
 		Repeated:  v.repeated,
 		Cancelled: v.cancelled,
 	}
-	if in.atomic != nil {
-		result.Once = in.atomic.once
+	if in.Atomic != nil {
+		result.Once = in.Atomic.Once
 	}
 	if v.at.index > 0 {
 		result.Version = history.MessageID{Index: v.at.index, Number: v.at.number}.String()
@@ -206,7 +206,7 @@ func (in *instructed) result() *command.Message {
 
 	payload, _ := json.Marshal(result) // cannot fail for these types
 	told := v.explanation().withDrop(v.dropped)
-	f := mqtt.Forwarded{CorrelationData: in.correlation, UserProperties: told.properties}
+	f := mqtt.Forwarded{CorrelationData: in.Correlation, UserProperties: told.properties}
 	return &command.Message{Topic: topic.Result, Payload: payload, Properties: f.Append(nil)}
 }
 
@@ -217,7 +217,7 @@ func (in *instructed) result() *command.Message {
 func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
 	in.verdict.code = code
 	in.verdict.repeated = code == mqtt.Success
-	if in.Once == "" && in.resent == nil && !in.reply {
+	if in.Once == "" && in.resent == nil && !in.Reply {
 		return
 	}
 
@@ -225,7 +225,7 @@ func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
 		if first := m.FirstAnswer(c.routes.name, &in.Instructions, in.resent); first != nil {
 			in.verdict = repetitionOf(first, &c.broker.drops)
 		}
-		if in.reply {
+		if in.Reply {
 			c.broker.tell(c, in.result())
 			c.broker.wakeAll()
 		}
@@ -249,7 +249,7 @@ func (pub *publisher) refuseInstructed(token effect.Token, code mqtt.ReasonCode)
 func (pub *publisher) refuseExplained(token effect.Token, why *cause.Cause, code mqtt.ReasonCode) error {
 	c := pub.client
 	in := instructedBy(token)
-	if !in.probe {
+	if !in.Probe {
 		c.logRefusal("publish refused", zap.String("reason", in.verdict.reason))
 	}
 	if !getsAnswer(token) {

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/foxmq/foxmq/internal/listener/cause"
@@ -15,12 +16,14 @@ import (
 // An atomic publish is one PUBLISH whose payload, the envelope, holds conditions and several
 // messages. Each message passes the checks of an ordinary one, and the first refusal refuses all.
 
+var errAtomicBirth = errors.New("with --sparkplug, a birth cannot be part of an atomic publish")
+
 // submitAtomic checks the messages and conditions of an atomic publish, and submits or refuses it.
 func (pub *publisher) submitAtomic(p *mqtt.Publish, token effect.Token) error {
 	c := pub.client
 	in := instructedBy(token)
-	sent := in.atomic.messages
-	in.atomic.messages = nil
+	sent := in.Atomic.Messages
+	in.Atomic.Messages = nil
 	pub.publish.Arrived = c.broker.Arrival(0)
 
 	// The PUBLISH has counted as one message, and with all its bytes.
@@ -51,9 +54,9 @@ func (pub *publisher) submitAtomic(p *mqtt.Publish, token effect.Token) error {
 	}
 
 	// A refusal repeats the failed condition in a property, although the client sent it as JSON.
-	for i, text := range in.texts {
+	for i, text := range in.Texts {
 		if !c.takesText(text) {
-			in.texts[i] = mqtt.EscapeUnsafe(text)
+			in.Texts[i] = mqtt.EscapeUnsafe(text)
 		}
 	}
 

@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/broker/instruction"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -15,6 +17,36 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/users"
 )
+
+// instructed holds the instructions of a PUBLISH or will, and what came of them. The reader owns the
+// struct until the publish is submitted, and the apply goroutine from then on.
+type instructed struct {
+	instruction.Parsed
+	verdict verdict
+
+	resent *command.Message // the message, if it is a resent bid; for decideUnordered
+}
+
+// These errors say why a condition does not fit its message.
+var (
+	errNotStored = errors.New("a condition must name a topic if the message has no RETAIN flag")
+	errDirectIf  = errors.New("a condition must name a topic if the message is sent to $to/")
+)
+
+// readInstructions is instruction.Read for a message of the client. It returns nil if the message
+// has no instructions.
+func (c *client) readInstructions(m *command.Message) (*instructed, error) {
+	parsed, found, err := instruction.Read(m, c.version, c.broker.level())
+	if !found {
+		return nil, nil
+	}
+
+	if err == nil && parsed.Timer != nil {
+		parsed.Timer.Address = c.address
+		parsed.Timer.NormalUser = c.normalUser()
+	}
+	return &instructed{Parsed: parsed}, err
+}
 
 // neverRetained reports whether the cluster retains no message on the topic, although a subscriber
 // may get one with the RETAIN flag.
@@ -102,10 +134,10 @@ func (c *client) readQoS(name string) int {
 // refusal records why the condition at an index is refused, and returns the code.
 func (in *instructed) refusal(code mqtt.ReasonCode, index int, why string) mqtt.ReasonCode {
 	field := mqtt.IfProperty
-	if in.atomic != nil {
+	if in.Atomic != nil {
 		field = fmt.Sprintf("if[%d]", index)
 	}
-	in.verdict.reason = fmt.Sprintf("%s %.200q: %s", field, in.texts[index], why)
+	in.verdict.reason = fmt.Sprintf("%s %.200q: %s", field, in.Texts[index], why)
 	return code
 }
 
@@ -135,7 +167,7 @@ func (pub *publisher) readInstructions(p *mqtt.Publish, token *effect.Token) err
 		p.Retain = m.Retain
 		pub.tracked(token).instructed = in
 	}
-	if in != nil && err == nil && in.atomic == nil {
+	if in != nil && err == nil && in.Atomic == nil {
 		in.noteBid(c, p, &m)
 	}
 	return err
@@ -169,14 +201,8 @@ func (h *handshake) readWill(m *command.Message) (*instructed, error) {
 	// A Unix time has become a delay, but a will's delay begins only when it is due.
 	atTime := !strings.HasSuffix(m.Topic, delayed)
 	in, err := h.client.readInstructions(m)
-	switch {
-	case in == nil:
-	case in.atomic != nil || in.Until.Term != 0:
-		err = errWillForm
-	case in.Once != "" || in.reply:
-		err = errWill
-	case atTime || in.delayedBy == mqtt.AtProperty:
-		err = errWillAt
+	if in != nil {
+		err = cmp.Or(in.CheckWill(atTime), err)
 	}
 
 	if err != nil {

@@ -129,7 +129,7 @@ func (r *request) readTerms(p *mqtt.Subscribe) *command.QueueTerms {
 			r.badTerms = r.client.setKeepJobs(r.terms, value)
 		case name != jobProperty:
 		case !r.client.broker.supports(level.JobDetails):
-			r.badTerms = needsLevel(level.JobDetails, name)
+			r.badTerms = level.TooLow(level.JobDetails, name)
 		case value != "1":
 			r.badTerms = errJobValue
 		default:
@@ -146,7 +146,7 @@ func (c *client) setKeepJobs(t *command.QueueTerms, value string) error {
 	case !stopping && value != "1":
 		return errKeepJobsValue
 	case stopping && !c.broker.supports(level.StoppingWorkers): // it would get new jobs
-		return needsLevel(level.StoppingWorkers, keepJobsProperty+" = "+onlyKeptJobs)
+		return level.TooLow(level.StoppingWorkers, keepJobsProperty+" = "+onlyKeptJobs)
 	}
 
 	t.KeepJobs = c.broker.supports(level.KeptJobs) // older releases ignore it too
@@ -219,7 +219,7 @@ func (c *client) setQueue(s *command.QueueSettings, key, value string) error {
 	}
 	isTime := field == &s.Backoff || field == &s.MaxBackoff || field == &s.AckDeadline
 	if isTime && !c.broker.supports(level.RestingJobs) {
-		return needsLevel(level.RestingJobs, settingPrefix+key)
+		return level.TooLow(level.RestingJobs, settingPrefix+key)
 	}
 	return nil
 }

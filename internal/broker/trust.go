@@ -86,7 +86,7 @@ func (c *client) wouldBeForbidden(in *instructed, m *command.Message) bool {
 
 	p := &command.Publish{Message: *m}
 	p.Message.Direct = c.broker.isDirect(m.Topic)
-	if in != nil && (in.atomic == nil || len(in.atomic.messages) == 1) { // only then can it be a bid
+	if in != nil && (in.Atomic == nil || len(in.Atomic.Messages) == 1) { // only then can it be a bid
 		p.Instructions = in.instructions()
 	}
 	return c.checkTrust(p) != nil

@@ -16,6 +16,7 @@ package level
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -70,4 +71,10 @@ func countExcluding(promises []event.LevelPromise, missing []int) int {
 	return container.Count(promises, func(p event.LevelPromise) bool {
 		return !slices.ContainsFunc(missing, func(m int) bool { return !slices.Contains(p.Without, m) })
 	})
+}
+
+// TooLow returns the error for a feature that the state machine's level does not have yet. The
+// client asked for the feature by this name.
+func TooLow(feature uint64, name string) error {
+	return fmt.Errorf("%.200s needs machine level %d; upgrade all nodes", name, feature)
 }

@@ -1,4 +1,4 @@
-package broker
+package instruction
 
 import (
 	"errors"
@@ -28,7 +28,7 @@ var namedTerms = map[string]command.Term{
 
 // readUntilTopic takes the term out of a topic $foxmq/until/WHEN/TOPIC, and leaves TOPIC as the
 // message's topic.
-func (in *instructed) readUntilTopic(m *command.Message) error {
+func (in *Parsed) readUntilTopic(m *command.Message) error {
 	when, name, _ := strings.Cut(strings.TrimPrefix(m.Topic, topic.UntilPrefix), "/")
 	if name == "" {
 		return errUntilTopic
@@ -51,7 +51,7 @@ func (in *instructed) readUntilTopic(m *command.Message) error {
 }
 
 // readUntilProperty reads the value of mqtt.UntilProperty.
-func (in *instructed) readUntilProperty(value string) error {
+func (in *Parsed) readUntilProperty(value string) error {
 	if term, named := namedTerms[value]; named {
 		return in.setUntil(term, 0)
 	}
@@ -63,7 +63,7 @@ func (in *instructed) readUntilProperty(value string) error {
 	return in.setUntil(command.UntilTime, duration)
 }
 
-func (in *instructed) setUntil(term command.Term, duration time.Duration) error {
+func (in *Parsed) setUntil(term command.Term, duration time.Duration) error {
 	switch {
 	case in.Until.Term != 0:
 		return errTwoUntils

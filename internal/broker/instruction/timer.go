@@ -1,4 +1,4 @@
-package broker
+package instruction
 
 import (
 	"cmp"
@@ -34,7 +34,7 @@ var (
 
 // readDelayTopic takes the delay out of a topic $foxmq/delay/SECONDS/TOPIC, and leaves TOPIC as the
 // message's topic.
-func (in *instructed) readDelayTopic(m *command.Message) error {
+func (in *Parsed) readDelayTopic(m *command.Message) error {
 	number, name, _ := strings.Cut(strings.TrimPrefix(m.Topic, topic.DelayPrefix), "/")
 	seconds, err := strconv.ParseUint(number, 10, 32)
 	switch {
@@ -55,7 +55,7 @@ func (in *instructed) readDelayTopic(m *command.Message) error {
 }
 
 // readTimerProperty reads one of the user properties that set or cancel a timer.
-func (in *instructed) readTimerProperty(name, value string) error {
+func (in *Parsed) readTimerProperty(name, value string) error {
 	switch name {
 	case mqtt.DelayProperty:
 		delay, err := time.ParseDuration(value)
@@ -84,13 +84,13 @@ func (in *instructed) readTimerProperty(name, value string) error {
 }
 
 // timer returns the instruction for a timer, and creates it if necessary.
-func (in *instructed) timer() *command.Timer {
+func (in *Parsed) timer() *command.Timer {
 	in.Timer = cmp.Or(in.Timer, &command.Timer{})
 	return in.Timer
 }
 
 // setDelay records the delay that the named instruction asks for.
-func (in *instructed) setDelay(by string, delay time.Duration) error {
+func (in *Parsed) setDelay(by string, delay time.Duration) error {
 	switch {
 	case in.delayedBy != "":
 		return errTwoDelays
@@ -103,7 +103,7 @@ func (in *instructed) setDelay(by string, delay time.Duration) error {
 }
 
 // setTimeOfDay records the time that the named instruction asks for.
-func (in *instructed) setTimeOfDay(by string, at time.Time) error {
+func (in *Parsed) setTimeOfDay(by string, at time.Time) error {
 	delay := max(0, time.Until(at))
 	if err := in.setDelay(by, delay); err != nil {
 		return err
@@ -114,9 +114,9 @@ func (in *instructed) setTimeOfDay(by string, at time.Time) error {
 	return nil
 }
 
-// completeTimer checks that the instructions for a timer fit together, and adds the client's
-// address and normal user name. The argument sent is the topic as the client sent it.
-func (in *instructed) completeTimer(c *client, sent string) error {
+// completeTimer checks that the instructions for a timer fit together, and leaves only the delay if
+// the machine level has no times of day. The argument sent is the topic as the client sent it.
+func (in *Parsed) completeTimer(sent string, machineLevel uint64) error {
 	switch t := in.Timer; {
 	case t == nil:
 	case strings.HasPrefix(sent, topic.FirstPrefix):
@@ -125,12 +125,8 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 		return errCancelDelay
 	case !t.Cancel && in.delayedBy == "":
 		return errNoDelay
-	default:
-		t.Address = c.address
-		t.NormalUser = c.normalUser()
-		if !c.broker.supports(level.TimesOfDay) {
-			t.At = 0
-		}
+	case machineLevel < level.TimesOfDay:
+		t.At = 0
 	}
 	return nil
 }

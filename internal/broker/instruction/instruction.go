@@ -1,4 +1,11 @@
-package broker
+// Package instruction parses what a PUBLISH or will asks the cluster to do with its message:
+// conditions, an ID against repeats, timers, owned values and atomic publishes.
+//
+// Instructions come as user properties or as a topic form: a topic with a prefix such as
+// $foxmq/first/ before the real topic, or $foxmq/atomic. The package checks only their syntax, and
+// whether they fit together and the machine level has them. Permissions and hooks are left to the
+// broker. The texts of its errors are sent to clients.
+package instruction
 
 import (
 	"cmp"
@@ -15,23 +22,20 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/command"
 )
 
-// instructed holds the instructions of a PUBLISH or will, which come as user properties or as a
-// topic form: a topic with a prefix such as $foxmq/first/ before the real topic, or $foxmq/atomic.
-// The reader owns the struct until the publish is submitted, and the apply goroutine from then on.
-type instructed struct {
+// Parsed holds the instructions of one message.
+type Parsed struct {
 	command.Instructions
-	texts       []string // each condition as the client wrote it
-	reply       bool     // the client wants the result on topic.Result
-	probe       bool     // the client expects a refusal; see mqtt.ProbeReply
-	delayedBy   string   // the instruction that has set the delay, if any
-	topic       string   // for the result
-	correlation []byte   // for the result
-	bidTopic    string   // the topic before any hook, if the client has sent a bare bid
-	verdict     verdict
+	Texts  []string // each condition as the client wrote it
+	Atomic *Atomic  // nil unless the topic is topic.Atomic
 
-	atomic *atomicPublish // nil unless the topic is topic.Atomic
+	Reply       bool   // the client wants the result on topic.Result
+	ReplyTopic  string // the message's topic, for the result
+	Correlation []byte // for the result
+	Probe       bool   // the client expects a refusal; see mqtt.ProbeReply
 
-	resent *command.Message // the message, if it is a resent bid; for decideUnordered
+	BidTopic string // the topic before any hook, if the client has sent a bare bid
+
+	delayedBy string // the instruction that has set the delay, if any
 }
 
 // These errors say why instructions are refused.
@@ -44,25 +48,22 @@ var (
 	errIfToken    = errors.New("want claim TOKEN NAME, where TOKEN is a number")
 	errIfTopic    = errors.New("want a topic or name that is not empty and has no wildcard")
 	errConditions = fmt.Errorf("a message may have at most %d conditions", command.MaxConditions)
-	errNotStored  = errors.New("a condition must name a topic if the message has no RETAIN flag")
-	errDirectIf   = errors.New("a condition must name a topic if the message is sent to $to/")
 	errOnce       = fmt.Errorf("%s: want one ID of 1 to %d bytes", mqtt.OnceProperty, command.MaxOnce)
 	errOnceTwice  = fmt.Errorf("a message may have only one %s", mqtt.OnceProperty)
 	errWill       = fmt.Errorf("a will cannot have %s or %s", mqtt.OnceProperty, mqtt.ReplyProperty)
 	errWillForm   = errors.New("a will cannot be an owned value or an atomic publish")
 )
 
-// readInstructions takes the instructions out of a message, and replaces a topic form by the topic
-// that it names. It returns nil if there are none. With an error it still returns what is needed to
-// answer the client.
-func (c *client) readInstructions(m *command.Message) (*instructed, error) {
-	in := &instructed{Instructions: command.Instructions{Quiet: c.version != mqtt.V5}}
+// Read takes the instructions out of a message, and replaces a topic form by the topic that it
+// names. It reports whether there are any. With an error it still returns what is needed to answer
+// the client. The caller must set a timer's Address and NormalUser.
+func Read(m *command.Message, version mqtt.Version, machineLevel uint64) (in Parsed, found bool, err error) {
+	in.Quiet = version != mqtt.V5
 
-	var found string // an instruction, for the error if the machine level is too low
-	var err error
+	var last string // an instruction, for the error if the machine level is too low
 	sent := m.Topic
 	if topic.IsForm(m.Topic) {
-		found = m.Topic
+		last = m.Topic
 		err = in.readTopic(m)
 	}
 
@@ -71,54 +72,69 @@ func (c *client) readInstructions(m *command.Message) (*instructed, error) {
 			return false
 		}
 		bad := errEnvelopeProperty
-		if in.atomic == nil {
+		if in.Atomic == nil {
 			bad = in.readProperty(name, value)
 		}
 		if err == nil {
 			err = bad
 		}
-		found = name
-		in.probe = in.probe || name == mqtt.ReplyProperty && value == mqtt.ProbeReply
+		last = name
+		in.Probe = in.Probe || name == mqtt.ReplyProperty && value == mqtt.ProbeReply
 		return true
 	})
 
 	switch {
-	case found == "":
-		return nil, nil
-	case !c.broker.supports(level.Instructions):
-		return &instructed{}, cmp.Or(in.checkLevel(c.broker), needsLevel(level.Instructions, found))
-	case in.reply:
+	case last == "":
+		return Parsed{}, false, nil
+	case machineLevel < level.Instructions:
+		return Parsed{}, true, cmp.Or(in.checkLevel(machineLevel), level.TooLow(level.Instructions, last))
+	case in.Reply:
 		f, _ := mqtt.ParseForward(rest) // the packet decoder has checked the properties
-		in.topic = m.Topic
-		in.correlation = slices.Clone(f.CorrelationData)
+		in.ReplyTopic = m.Topic
+		in.Correlation = slices.Clone(f.CorrelationData)
 	}
 
 	m.Properties = rest
-	err = cmp.Or(in.checkLevel(c.broker), err)
+	err = cmp.Or(in.checkLevel(machineLevel), err)
 	switch {
 	case err == nil && in.Until.Term != 0:
 		err = in.CheckOwned(m)
 	case err == nil:
-		err = in.completeTimer(c, sent)
+		err = in.completeTimer(sent, machineLevel)
 	}
 	in.noteBareBid(m)
-	return in, err
+	return in, true, err
 }
 
 // checkLevel refuses the instructions that came after level.Instructions, unless the cluster has them.
-func (in *instructed) checkLevel(b *Broker) error {
+func (in *Parsed) checkLevel(machineLevel uint64) error {
 	switch {
-	case in.atomic != nil && !b.supports(level.AtomicPublishes):
-		return needsLevel(level.AtomicPublishes, topic.Atomic)
-	case in.Until.Term != 0 && !b.supports(level.OwnedValues):
-		return needsLevel(level.OwnedValues, mqtt.UntilProperty)
+	case in.Atomic != nil && machineLevel < level.AtomicPublishes:
+		return level.TooLow(level.AtomicPublishes, topic.Atomic)
+	case in.Until.Term != 0 && machineLevel < level.OwnedValues:
+		return level.TooLow(level.OwnedValues, mqtt.UntilProperty)
+	default:
+		return nil
+	}
+}
+
+// CheckWill refuses the instructions that a will cannot have. The argument atTime says that the
+// caller has made the delay from a fixed time, although a will's delay begins only when it is due.
+func (in *Parsed) CheckWill(atTime bool) error {
+	switch {
+	case in.Atomic != nil || in.Until.Term != 0:
+		return errWillForm
+	case in.Once != "" || in.Reply:
+		return errWill
+	case atTime || in.delayedBy == mqtt.AtProperty:
+		return errWillAt
 	default:
 		return nil
 	}
 }
 
 // readTopic reads a topic form.
-func (in *instructed) readTopic(m *command.Message) error {
+func (in *Parsed) readTopic(m *command.Message) error {
 	switch {
 	case m.Topic == topic.Atomic:
 		return in.readEnvelope(m)
@@ -131,7 +147,7 @@ func (in *instructed) readTopic(m *command.Message) error {
 	}
 }
 
-func (in *instructed) readFirstTopic(m *command.Message) error {
+func (in *Parsed) readFirstTopic(m *command.Message) error {
 	name := strings.TrimPrefix(m.Topic, topic.FirstPrefix)
 	switch {
 	case name == "" || name[0] == '$':
@@ -145,7 +161,7 @@ func (in *instructed) readFirstTopic(m *command.Message) error {
 	return in.readProperty(mqtt.IfProperty, "absent")
 }
 
-func (in *instructed) readProperty(name, value string) error {
+func (in *Parsed) readProperty(name, value string) error {
 	switch name {
 	case mqtt.IfProperty:
 		if len(in.If) == command.MaxConditions {
@@ -156,7 +172,7 @@ func (in *instructed) readProperty(name, value string) error {
 			return fmt.Errorf("%s %.200q: %w", name, value, err)
 		}
 		in.If = append(in.If, c)
-		in.texts = append(in.texts, value)
+		in.Texts = append(in.Texts, value)
 	case mqtt.OnceProperty:
 		if in.Once != "" {
 			return errOnceTwice
@@ -169,7 +185,7 @@ func (in *instructed) readProperty(name, value string) error {
 		if value != "1" {
 			return fmt.Errorf("%s: want 1", name)
 		}
-		in.reply = true
+		in.Reply = true
 	case mqtt.UntilProperty:
 		return in.readUntilProperty(value)
 	default:

@@ -1,4 +1,4 @@
-package broker
+package instruction
 
 import (
 	"errors"
@@ -9,10 +9,10 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/command"
 )
 
-// atomicPublish is the part of an envelope that has no place in the other instructions.
-type atomicPublish struct {
-	messages []envelope.Message // nil once they are submitted
-	once     string             // for the result
+// Atomic is the part of an envelope that has no place in the other instructions.
+type Atomic struct {
+	Messages []envelope.Message // the broker sets it to nil when it submits them
+	Once     string             // for the result
 }
 
 // These errors say why an atomic publish is refused.
@@ -22,23 +22,22 @@ var (
 	errEnvelopeExpiry   = errors.New(`an atomic publish cannot expire: set "message_expiry_interval" in its messages`)
 	errInnerInstruction = errors.New("a message of an atomic publish cannot have an instruction")
 	errUnnamedTopic     = errors.New("a condition of an atomic publish must name its topic")
-	errAtomicBirth      = errors.New("with --sparkplug, a birth cannot be part of an atomic publish")
 )
 
 // readEnvelope reads the PUBLISH of an atomic publish.
-func (in *instructed) readEnvelope(m *command.Message) error {
-	in.atomic = &atomicPublish{}
+func (in *Parsed) readEnvelope(m *command.Message) error {
+	in.Atomic = &Atomic{}
 	e, err := envelope.Parse(m.Payload)
 	if err != nil {
 		return err
 	}
 
-	in.reply = e.Reply
+	in.Reply = e.Reply
 	if len(e.Once) > command.MaxOnce {
 		return fmt.Errorf("once: want at most %d bytes", command.MaxOnce)
 	}
 	in.Once = e.Once
-	in.atomic.once = e.Once
+	in.Atomic.Once = e.Once
 
 	// The client would believe that these apply to its messages.
 	switch {
@@ -58,7 +57,7 @@ func (in *instructed) readEnvelope(m *command.Message) error {
 		}
 		in.If = append(in.If, c)
 	}
-	in.texts = e.If
+	in.Texts = e.If
 
 	for i := range e.Messages {
 		properties := e.Messages[i].Properties
@@ -66,6 +65,6 @@ func (in *instructed) readEnvelope(m *command.Message) error {
 			return fmt.Errorf("messages[%d].properties: %w", i, errInnerInstruction)
 		}
 	}
-	in.atomic.messages = e.Messages
+	in.Atomic.Messages = e.Messages
 	return nil
 }
