@@ -17,8 +17,8 @@ import (
 // delivery goes to local (not persistent) sessions while the node has no quorum, before the message
 // is ordered (docs/reference/semantics.md, "Losing the quorum").
 type trackedPublish struct {
-	client *client
-	way    *trace.Timeline // nil if the publish is not traced
+	client   *client
+	timeline *trace.Timeline // nil if the publish is not traced
 
 	instructed *instructed // nil if the publish has no instructions
 	early      *earlyCopy  // nil unless the message may be delivered early
@@ -126,7 +126,7 @@ func (d *dispatcher) deliverUnordered(f *trackedPublish) {
 	m.Properties = slices.Concat(withoutUnordered(m.Properties), unorderedProperty)
 
 	d.early = f.early
-	d.traced = trace.Publication{Message: &m, From: c.traced(), Timeline: f.way}
+	d.traced = trace.Publication{Message: &m, From: c.traced(), Timeline: f.timeline}
 	d.deliver(&m, c.id, position{}, d.broker.elapsed())
 	d.early = nil
 }

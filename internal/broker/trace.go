@@ -28,26 +28,26 @@ func (c *client) traced() trace.Client { return trace.Client{ID: c.id, Address: 
 func (pub *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPublish {
 	c := pub.client
 	m := command.Message{Topic: pub.topicOf(p), Payload: p.Payload, QoS: p.QoS, Retain: p.Retain}
-	if way := c.broker.config.Tracer.Received(&m, c.traced()); way != nil {
+	if timeline := c.broker.config.Tracer.Received(&m, c.traced()); timeline != nil {
 		f = cmp.Or(f, &trackedPublish{client: c})
-		f.way = way
+		f.timeline = timeline
 	}
 	return f
 }
 
 // Pooled implements txpool.Tracer: it records that the publish has entered the pool of
 // transactions that wait to be ordered.
-func (t *trackedPublish) Pooled() { t.way.Mark(trace.Pooled, "") }
+func (t *trackedPublish) Pooled() { t.timeline.Mark(trace.Pooled, "") }
 
 // Packed implements txpool.Tracer: it records that the publish was put into the consensus event
 // with this ID.
-func (t *trackedPublish) Packed(id hashgraph.ID) { t.way.Packed(id) }
+func (t *trackedPublish) Packed(id hashgraph.ID) { t.timeline.Packed(id) }
 
 // traceRefused records that a publish has no effect. The code is Success if the publish is a
 // duplicate of an earlier one.
 func traceRefused(token effect.Token, code mqtt.ReasonCode) {
 	f, ok := token.Owner.(*trackedPublish)
-	if !ok || f.way == nil {
+	if !ok || f.timeline == nil {
 		return
 	}
 	why := code.String()
@@ -56,7 +56,7 @@ func traceRefused(token effect.Token, code mqtt.ReasonCode) {
 	} else if code == mqtt.Success {
 		why = "it repeats a PUBLISH with the same packet identifier"
 	}
-	f.way.Mark(trace.Refused, why)
+	f.timeline.Mark(trace.Refused, why)
 }
 
 // traceResult records how a publish is answered.
@@ -65,9 +65,9 @@ func (t *trackedPublish) traceResult(r *effect.Result) {
 	case r.Outcome != effect.Applied:
 		traceRefused(r.Token, codeOfOutcome(r.Outcome))
 	case r.Token.Kind == 1:
-		t.way.Mark(trace.Answered, "PUBACK")
+		t.timeline.Mark(trace.Answered, "PUBACK")
 	case r.Token.Kind == 2:
-		t.way.Mark(trace.Answered, "PUBREC")
+		t.timeline.Mark(trace.Answered, "PUBREC")
 	}
 }
 
@@ -81,7 +81,7 @@ func (d *dispatcher) traceOrdered(r *effect.Result, e *effect.Effect) {
 		p.From = c.traced()
 	}
 	if f := d.tracked; f != nil {
-		p.From, p.Timeline = f.client.traced(), f.way
+		p.From, p.Timeline = f.client.traced(), f.timeline
 	}
 	d.traced = p
 	d.broker.config.Tracer.Ordered(&d.traced)
@@ -146,20 +146,20 @@ func traceUnsent(batch []session.Sending[outgoing]) {
 // timelineOf returns the timeline of the publish that a token belongs to, or nil if it is not traced.
 func timelineOf(token effect.Token) *trace.Timeline {
 	if f, ok := token.Owner.(*trackedPublish); ok {
-		return f.way
+		return f.timeline
 	}
 	return nil
 }
 
 // traceBypassed tells the Tracer that a message bypasses the stream. It returns the message's tag for
 // other nodes, and its description as a batch of one, or nil if no trace needs it yet.
-func (c *client) traceBypassed(m *command.Message, way *trace.Timeline) (tag uint32, traced []trace.Publication) {
+func (c *client) traceBypassed(m *command.Message, timeline *trace.Timeline) (tag uint32, traced []trace.Publication) {
 	tracer := c.broker.config.Tracer
 	if !tracer.On() {
 		return 0, nil
 	}
 
-	p := trace.Publication{Message: m, From: c.traced(), Timeline: way}
+	p := trace.Publication{Message: m, From: c.traced(), Timeline: timeline}
 	tag = tracer.Bypassed(&p)
 	if p.Timeline == nil {
 		return tag, nil

@@ -148,7 +148,7 @@ func (c *client) mayLackItsID() bool {
 }
 
 // bypass adds a message to the batches for other nodes and for this one. The timeline may be nil.
-func (u *unorderedClient) bypass(m *command.Message, age time.Duration, way *trace.Timeline) {
+func (u *unorderedClient) bypass(m *command.Message, age time.Duration, timeline *trace.Timeline) {
 	c, out := u.client, &u.outgoing
 	if out.remote == nil {
 		out.sender = &command.Sender{User: c.submittedUser(), ClientID: c.id}
@@ -156,7 +156,7 @@ func (u *unorderedClient) bypass(m *command.Message, age time.Duration, way *tra
 	}
 
 	m.Sender = out.sender
-	tag, traced := c.traceBypassed(m, way)
+	tag, traced := c.traceBypassed(m, timeline)
 	if out.unflushed == 0 && c.broker.config.Mesh.DropIfOld() { // one look at the clock for each batch
 		return
 	}
