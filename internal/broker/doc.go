@@ -17,12 +17,13 @@
 //	                and whether that repeats; panics in its work; clients of an embedding program
 //	connect         CONNECT: checks, takeover, waiting for a starting node, its mark and verdict,
 //	                admission, withdrawal, resuming a session, redirection
-//	auth            logins, authentication methods (AUTH), permissions, denials, bans, offences
+//	auth            logins, authentication methods (AUTH), permissions, denials, bans, offences;
+//	                the wills of connected clients when rules change
 //	trust           trust.toml: asking the gate's functions before a command is submitted, the
 //	                reasons of refusals, and changes of the rules
 //	receive         the reader's loop, and acknowledgements from the client
-//	publish         PUBLISH on its way into the stream, its instructions (conditions, timers,
-//	                owned values, atomic publishes), pauses, and the result that the publisher gets
+//	publish         PUBLISH on its way into the stream, permissions and hooks for its instructions,
+//	                pauses, and the result that the publisher gets
 //	notice          messages from the cluster to one connection
 //	claim           claims on names; a node that is cut off disconnects their holders
 //	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one
@@ -32,8 +33,8 @@
 //	work            jobs of work queues: their details and deadlines, purges and resends; suspending
 //	                and rejoining, also for members of shared subscriptions
 //	history         subscriptions that read old messages; checks of what another node has read
-//	dispatch        results of the stream on their way into clients' queues; the stream clock,
-//	                and the expiry of messages by it
+//	dispatch        results of the stream on their way into clients' queues; the expiry of messages
+//	                by the stream clock
 //	outbox          all that happens under the lock of a client's sending side: opening and closing,
 //	                its two queues and their writer, answers and acknowledgements, the limit on all
 //	                queues together, full sessions, and clients that stop acknowledging
@@ -49,9 +50,18 @@
 //	admin           commands and views for operators; submitting commands and waiting for them
 //	stats, trace    counters, lost messages, traces
 //
-// The packages below it are netio (reading sockets, scheduling readers), session (QoS state), quota
-// (users' shares and rates), throttle (processor time for history readers), hookcall (slow and
-// stuck hooks), streamclock (the estimate of consensus time), ban and alias (lookup tables).
+// # Packages below it
+//
+//	netio        reading sockets, scheduling readers
+//	session      QoS state
+//	rights       what a user may do with a client ID
+//	wills        reviews of the wills in the replicated state when rules change
+//	instruction  the parser of conditions, timers, owned values and atomic publishes
+//	quota        users' shares and rates
+//	throttle     processor time for history readers
+//	hookcall     slow and stuck hooks
+//	streamclock  the estimate of consensus time, and the ticks that check it
+//	ban, alias   lookup tables
 //
 // # Concurrency
 //
