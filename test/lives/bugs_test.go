@@ -137,6 +137,8 @@ var plantedBugs = []plantedBug{
 		}
 		pub.publish.Instructions = instructed.instructions()
 `,
+	}, {
+		"internal/broker/publish.go", "import (\n", "import (\n\t\"github.com/foxmq/foxmq/internal/replica\"\n",
 	}}},
 	// A name passes to the next in line as soon as the cluster has ended its holder's connection.
 	{"no lease", []substitution{{
