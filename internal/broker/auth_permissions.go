@@ -43,6 +43,11 @@ func (c *client) decide(q *users.Question) users.Verdict {
 // mayPublish reports whether the client may publish a message. The argument empty is true if the
 // message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
+	// Most publishes end here, without the cost of making a rights.Client.
+	if !strings.HasPrefix(name, "$") {
+		return c.standing().rights.MayPublish(c.user, c.id, name, qos, retain)
+	}
+
 	// On the topic of a notice, a program may only delete a message from before it was reserved.
 	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
 		return false
@@ -187,6 +192,10 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 
 // mayReceiveOriginal checks a message that may be a copy of one on another topic.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
+	if !strings.HasPrefix(name, "$") { // all copies are on reserved topics
+		return true
+	}
+
 	r := c.rights()
 	return r.MayReceiveOriginal(name, properties)
 }

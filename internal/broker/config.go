@@ -68,8 +68,8 @@ type Mesh interface {
 	NewPublisher(sender *command.Sender, name string) *unordered.Publisher
 }
 
-// Config configures a Broker. The broker keeps the two parts apart, so that no code can read a limit
-// that SetLimits has replaced.
+// Config configures a Broker. Broker.config has only the first part, so that no code reads a limit
+// there that SetLimits has replaced.
 type Config struct {
 	Fixed
 	Limits

@@ -50,13 +50,13 @@ type dispatcher struct {
 	sessionLimit atomic.Int64  // the machine's present Limits.Queue; the clients' goroutines read it too
 	lastIndex    atomic.Uint64 // the machine's present index, for the listeners' marks
 
-	now      int64 // when the current batch of results arrived, as a value of Broker.elapsed
-	current  resultTimes
-	serial   uint64    // counts the messages that were matched; identifies the current one
-	hits     []*client // the clients that get the current message
-	from     string    // the client id of the current message's publisher
-	newBans  bool      // the batch has added a ban
-	newUsers bool      // the batch has changed users, so Broker.UsersChanged must be called
+	now      int64       // when the current batch of results arrived, as a value of Broker.elapsed
+	times    resultTimes // of the result that is being dispatched
+	serial   uint64      // counts the messages that were matched; identifies the current one
+	hits     []*client   // the clients that get the current message
+	from     string      // the client id of the current message's publisher
+	newBans  bool        // the batch has added a ban
+	newUsers bool        // the batch has changed users, so Broker.UsersChanged must be called
 
 	upgradesWills bool // upgradeWills has seen its level
 
@@ -139,9 +139,9 @@ func (d *dispatcher) Applied(results []effect.Result) {
 
 		r := &results[i]
 		d.beginResult(r)
-		d.current.time = r.Time
-		d.current.gaps = r.Gaps
-		d.current.shift = r.Shift
+		d.times.time = r.Time
+		d.times.gaps = r.Gaps
+		d.times.shift = r.Shift
 		if r.Own && d.broker.lastOwn.Load() != d.now {
 			d.broker.lastOwn.Store(d.now)
 		}
@@ -376,7 +376,7 @@ func (d *dispatcher) deliverToHits(m *command.Message, at position, now int64) {
 		e.Retain = m.Retain && h.retain
 		e.Size = e.Message.size()
 		if m.HasExpiry { // saves most deliveries a call
-			d.setExpiry(&e, d.current.time, now)
+			d.setExpiry(&e, d.times.time, now)
 		}
 		if c.outbox.accepts(&e, at.index) {
 			d.push(c, &e)

@@ -109,7 +109,7 @@ func (d *dispatcher) setExpiry(e *session.Entry[outgoing], ordered, now int64) {
 		return
 	}
 
-	ordered += d.current.gaps - d.current.shift
+	ordered += d.times.gaps - d.times.shift
 	age := d.clock.Age(ordered, m.Lag(), now)
 	e.Expires = max(1, now+interval-age)
 
@@ -119,7 +119,7 @@ func (d *dispatcher) setExpiry(e *session.Entry[outgoing], ordered, now int64) {
 	}
 
 	// There is no doubt if later transactions show that the message has expired.
-	left := ordered + interval - d.clock.LastTime()
+	left := ordered + interval - d.clock.AppliedTime()
 	if left > 0 {
 		e.Message.extras = cmp.Or(e.Message.extras, &entryExtras{})
 		e.Message.extras.doubt = &doubtfulExpiry{index: doubted, consensus: ordered + interval, latest: now + left}

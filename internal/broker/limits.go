@@ -32,7 +32,7 @@ type Limits struct {
 	// 0x97).
 	MaxSubscriptionBytes int
 	// MaxIncomingBytes limits the memory for incoming packets. It must be many times MaxPacketSize.
-	// It is no option, so New replaces 0 by DefaultIncomingBytes.
+	// foxmq.Options has no field for it, so New replaces 0 by DefaultIncomingBytes.
 	MaxIncomingBytes int
 	// MaxQueuedBytesTotal limits what is queued for all clients together. A message for several
 	// clients counts once. See queueTotal for which clients are refused first.
@@ -77,7 +77,8 @@ type ConnectionLimits struct {
 // DefaultIncomingBytes is the default of Limits.MaxIncomingBytes.
 const DefaultIncomingBytes = 1 << 30
 
-// SetLimits replaces the limits. Connected clients keep their ConnectionLimits.
+// SetLimits replaces the limits. Connected clients keep their ConnectionLimits, except that a
+// session expiry in CONNECT or DISCONNECT is judged by the present MaxSessionExpiry.
 func (b *Broker) SetLimits(limits Limits) {
 	b.limits.Store(&limits)
 	b.queued.limit.Store(int64(limits.MaxQueuedBytesTotal))

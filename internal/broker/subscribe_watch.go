@@ -187,7 +187,7 @@ func (u update) entry(c *client) (e session.Entry[outgoing], ok bool) {
 func (d *dispatcher) replayWatch(c *client, filter string, index uint64) *replay {
 	s := c.routes.subscriptions[filter]
 	after := ""
-	began := d.current.time + d.current.gaps
+	began := d.times.time + d.times.gaps
 	u := update{ids: idList(s.id), order: s.order, retain: true}
 
 	return &replay{feed: func(m *replica.Machine) (batch []session.Entry[outgoing], more bool) {

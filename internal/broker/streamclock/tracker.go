@@ -81,6 +81,9 @@ func (t *Tracker) LagAt(consensus int64) int64 {
 // LastTime returns the consensus time of the last result that the estimate includes.
 func (t *Tracker) LastTime() int64 { return t.lastResult().time }
 
+// AppliedTime is LastTime for the apply goroutine, which needs no lock.
+func (t *Tracker) AppliedTime() int64 { return t.newest.time }
+
 func (t *Tracker) lastResult() position {
 	t.mu.Lock()
 	defer t.mu.Unlock()
