@@ -24,19 +24,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// manage calls f on the running node, and returns its error as the API has it.
+// manage calls f on the running node, and converts its error with publicError.
 func (s *Server) manage(ctx context.Context, f server.Call) error {
-	return publicError(s.node.Manage(ctx, f))
+	return publicError(s.inner.Manage(ctx, f))
 }
 
 // change is manage for a call that changes the replicated state.
 func (s *Server) change(ctx context.Context, f server.Call) error {
-	return publicError(s.node.Change(ctx, f))
+	return publicError(s.inner.Change(ctx, f))
 }
 
 // manageFollowers is change for the commands about followers.
 func (s *Server) manageFollowers(ctx context.Context, f server.Call) error {
-	return publicError(s.node.ChangeFollowers(ctx, f))
+	return publicError(s.inner.ChangeFollowers(ctx, f))
 }
 
 // publicError replaces the errors of the node's parts by those that programs can test for.
@@ -131,7 +131,7 @@ type Member struct {
 
 // Stats returns the node's figures and the cluster's members. It needs no quorum.
 func (s *Server) Stats(ctx context.Context) (Stats, error) {
-	i, err := s.node.Running(ctx)
+	i, err := s.inner.Running(ctx)
 	if err != nil {
 		return Stats{}, err
 	}
@@ -385,7 +385,7 @@ type BackupOptions struct {
 // acknowledged before the call, which may take some seconds. A node takes one backup at a time.
 func (s *Server) Backup(ctx context.Context, to io.Writer, o BackupOptions) error {
 	backup := func(ctx context.Context, i *server.Instance) error { return i.Backup(ctx, to, o.History) }
-	return publicError(s.node.ManageOnMember(ctx, backup))
+	return publicError(s.inner.ManageOnMember(ctx, backup))
 }
 
 // PublishAs publishes a message in the name of a client that is connected to this node, and

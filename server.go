@@ -52,7 +52,7 @@ import (
 // Server is one node: an MQTT broker, alone or as a member or follower of a cluster. Create it with
 // New and start it with Run. Its methods may be called from any goroutine.
 type Server struct {
-	node   *server.Server
+	inner  *server.Server
 	logger *slog.Logger
 	events *events
 	ran    atomic.Bool // Run has been called
@@ -68,11 +68,11 @@ func New(o Options) (*Server, error) {
 	parts.Broker.Hooks = brokerHooks(o.Hooks)
 	events := newEvents(o.Hooks, &parts.Broker.Hooks, parts.Log.Named("hooks"))
 
-	node, err := server.New(parts)
+	inner, err := server.New(parts)
 	if err != nil {
 		return nil, fmt.Errorf("foxmq: %w", err)
 	}
-	return &Server{node: node, logger: o.Logger, events: events}, nil
+	return &Server{inner: inner, logger: o.Logger, events: events}, nil
 }
 
 // Run runs the node until ctx ends. It returns nil after a clean stop, in which clients are
@@ -85,33 +85,33 @@ func (s *Server) Run(ctx context.Context) error {
 
 	stopEvents := s.events.start()
 	defer stopEvents()
-	return s.node.Run(ctx)
+	return s.inner.Run(ctx)
 }
 
 // Listening waits until the node's listeners are open. The node may not be ready by then, since
 // readiness can depend on other nodes.
 func (s *Server) Listening(ctx context.Context) error {
-	_, err := s.node.Running(ctx)
+	_, err := s.inner.Running(ctx)
 	return err
 }
 
 // Ready waits until the node is ready, which means that it can order clients' messages. It fails if
 // Run has returned. If ctx ends first, the error says why the node is not ready.
-func (s *Server) Ready(ctx context.Context) error { return s.node.Ready(ctx) }
+func (s *Server) Ready(ctx context.Context) error { return s.inner.Ready(ctx) }
 
 // Reload reads users, permissions, user sources, limits, trust.toml, certificates and the address book
 // now. It returns when they have been read, but waits at most 5 s for each, and not once the node
 // stops. An invalid file is logged and ignored. Without Reload, changes apply a little later.
-func (s *Server) Reload() { s.node.Reload() }
+func (s *Server) Reload() { s.inner.Reload() }
 
 // Addr returns the address of a listener: "mqtt", "mqtts", "ws", "wss", "quic", "unix" or
 // "admin". It returns nil if that listener is off, or the node does not listen yet; Listening
 // waits for that.
-func (s *Server) Addr(listener string) net.Addr { return s.node.Addr(listener) }
+func (s *Server) Addr(listener string) net.Addr { return s.inner.Addr(listener) }
 
 // Dial returns a connection to the node within the process, for any MQTT client library. Such a
 // client must log in like any other.
-func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.node.Dial(ctx, "") }
+func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.inner.Dial(ctx, "") }
 
 // clientPackage has the private functions of package client that the server needs.
 var clientPackage = embedding.Registered[Client, Message]()
@@ -121,8 +121,8 @@ var clientPackage = embedding.Registered[Client, Message]()
 // makes this node no administrator, the client has the scope of the user that is named like the node.
 func (s *Server) Client(name string) (*Client, error) {
 	return clientPackage.NewClient(name, embedding.Server{
-		Dial:           func(ctx context.Context) (net.Conn, error) { return s.node.Dial(ctx, name) },
-		AwaitAgreement: s.node.AwaitAgreement,
+		Dial:           func(ctx context.Context) (net.Conn, error) { return s.inner.Dial(ctx, name) },
+		AwaitAgreement: s.inner.AwaitAgreement,
 		Log:            s.logger,
 	})
 }
@@ -130,4 +130,4 @@ func (s *Server) Client(name string) (*Client, error) {
 // Serve accepts MQTT clients from a listener that the program has opened. It returns when the
 // listener fails, or when the node stops, which closes the listener. It returns nil after a
 // clean stop.
-func (s *Server) Serve(l net.Listener) error { return s.node.Serve(l) }
+func (s *Server) Serve(l net.Listener) error { return s.inner.Serve(l) }

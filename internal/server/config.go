@@ -70,7 +70,8 @@ type Settings interface {
 
 	// Check warns of settings and files that do not have the effect which they suggest.
 	Check(Facts)
-	// Start is Check for a node that starts. It is called once, before any of the methods below.
+	// Start warns as Check does, takes over the directory, and lowers max-connections to what the
+	// system allows. It is called once, before any of the methods below.
 	Start(Facts)
 	// Reloaded warns of files that the node does not read.
 	Reloaded(*identity.Identity)

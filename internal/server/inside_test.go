@@ -12,7 +12,7 @@ import (
 // inside returns the server behind the public API. The tests of running nodes start them as users
 // do, from foxmq.Options, and the API offers no way to their parts.
 func inside(s *foxmq.Server) *server.Server {
-	field := reflect.ValueOf(s).Elem().FieldByName("node")
+	field := reflect.ValueOf(s).Elem().FieldByName("inner")
 	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Interface().(*server.Server)
 }
 

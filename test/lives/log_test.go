@@ -65,7 +65,7 @@ const (
 // TestWatchedLinesExist keeps a reworded log line from disabling a check.
 func TestWatchedLinesExist(t *testing.T) {
 	var source strings.Builder
-	for _, dir := range []string{".", "internal/broker", "internal/node", "internal/node/*"} {
+	for _, dir := range []string{"internal/server", "internal/broker", "internal/node", "internal/node/*"} {
 		paths, _ := filepath.Glob(filepath.Join("../..", dir, "*.go")) // the pattern is valid
 		for _, path := range paths {
 			text, err := os.ReadFile(path)
