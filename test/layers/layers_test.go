@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -50,16 +51,22 @@ var impure = map[string]string{
 	"go.uber.org/zap": "the core reports, its driver logs",
 }
 
+// listImports runs only once, since it takes a second.
+var listImports = sync.OnceValues(func() ([]byte, error) {
+	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"/...")
+	list.Stderr = os.Stderr
+	return list.Output()
+})
+
 // imports returns what each package of the module imports. Those of the module have their paths
 // within it, the root "".
 func imports(t *testing.T) map[string][]string {
 	t.Helper()
-	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"/...")
-	list.Stderr = os.Stderr
-	out, err := list.Output()
+	out, err := listImports()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
+
 	all := map[string][]string{}
 	for line := range strings.Lines(string(out)) {
 		names := strings.Fields(line)

@@ -79,7 +79,7 @@ var binaries = sync.OnceValues(func() (string, error) {
 // touchSources visits the daemon's sources, so that Go's test cache notices when they change. The
 // cache only knows the files that a test imports or opens, not those of a program that it runs.
 func touchSources() error {
-	out, err := output("", "go", "list", "-f", `{{.Dir}}{{range .GoFiles}}{{"\n"}}{{.}}{{end}}`,
+	out, err := output("", "go", "list", "-find", "-f", `{{.Dir}}{{range .GoFiles}}{{"\n"}}{{.}}{{end}}`,
 		"github.com/foxmq/foxmq")
 	if err != nil {
 		return err
