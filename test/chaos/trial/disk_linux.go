@@ -2,8 +2,10 @@ package trial
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,7 +13,11 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -84,22 +90,61 @@ func Fill(t testing.TB, dir string) (remove func()) {
 	file, err := os.CreateTemp(dir, "filling")
 	kit.Must(t, err)
 	defer file.Close()
-	for end, size := int64(0), int64(64<<20); size > 0; {
-		switch err := syscall.Fallocate(int(file.Fd()), 0, end, size); {
-		case err == nil:
-			end += size
-		case errors.Is(err, syscall.ENOSPC):
-			size /= 2
-		case !errors.Is(err, syscall.EINTR):
-			t.Fatal(err)
-		}
-	}
+
+	kit.Must(t, takeFreeSpace(file))
 	return func() {
 		// The node may have moved its data directory.
 		if err := os.Remove(file.Name()); err != nil && !errors.Is(err, os.ErrNotExist) {
 			t.Error(err)
 		}
 	}
+}
+
+// KeepFull is like Fill, but also takes the space that becomes free later. Otherwise a node that
+// has old log or history removes them, and goes on.
+func KeepFull(t testing.TB, dir string) (remove func()) {
+	t.Helper()
+	file, err := os.CreateTemp(dir, "filling")
+	kit.Must(t, err)
+	kit.Must(t, takeFreeSpace(file))
+
+	ctx, stop := context.WithCancel(t.Context())
+	var filler errgroup.Group
+	filler.Go(func() (err error) {
+		for err == nil && pace.Sleep(ctx, 20*time.Millisecond) {
+			err = takeFreeSpace(file)
+		}
+		return err
+	})
+
+	remove = sync.OnceFunc(func() {
+		stop()
+		if err := errors.Join(filler.Wait(), file.Close(), os.Remove(file.Name())); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(remove)
+	return remove
+}
+
+// takeFreeSpace extends a file until its file system is full.
+func takeFreeSpace(file *os.File) error {
+	end, err := file.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+
+	for size := int64(64 << 20); size > 0; {
+		switch err := syscall.Fallocate(int(file.Fd()), 0, end, size); {
+		case err == nil:
+			end += size
+		case errors.Is(err, syscall.ENOSPC):
+			size /= 2
+		case !errors.Is(err, syscall.EINTR):
+			return err
+		}
+	}
+	return nil
 }
 
 // freeze makes all writes to the file system mounted at dir hang until thaw is called. A process
