@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/inside"
 )
 
 // These tests of the client need private parts of the server. The others are in package client.
@@ -62,7 +63,7 @@ func TestADurableSubscriptionIsNotDoneBeforeItsAcknowledgementIsOrdered(t *testi
 	m := expect("1")
 
 	held, release := context.WithCancel(t.Context())
-	inside(cluster.Server(0)).HoldApplier(held.Done())
+	inside.Server(cluster.Server(0)).HoldApplier(held.Done())
 	m.Ack()
 	s.Close()
 	time.AfterFunc(100*time.Millisecond, release)
@@ -90,7 +91,7 @@ func TestADialledClientLeavesANodeThatOrdersNothing(t *testing.T) {
 	held := make(chan struct{})
 	release := sync.OnceFunc(func() { close(held) })
 	defer release()
-	inside(cluster.Server(3)).HoldApplier(held)
+	inside.Server(cluster.Server(3)).HoldApplier(held)
 
 	var read sync.WaitGroup
 	read.Go(func() {
@@ -115,7 +116,7 @@ func TestUpdateDropsStoredInstructions(t *testing.T) {
 	t.Parallel()
 	cluster, ctx := foxmqtest.Start(t, 1), kit.Context(t)
 	stored := mqtt.UserProperties(nil).Add("foxmq-delay", "1h").Add("unit", "m").Add("foxmq-if", "absent")
-	kit.Must(t, inside(cluster.Server(0)).PublishUnchecked(ctx, command.Message{
+	kit.Must(t, inside.Server(cluster.Server(0)).PublishUnchecked(ctx, command.Message{
 		Topic: "a", Payload: []byte("1"), Properties: stored, Retain: true,
 	}))
 

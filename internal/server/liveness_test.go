@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/inside"
 )
 
 // A node whose applier is stuck goes on making events, and its clients go on submitting. It loses
@@ -34,7 +35,7 @@ func TestStuckApplierHoldsUpNobody(t *testing.T) {
 	held := make(chan struct{})
 	release := sync.OnceFunc(func() { close(held) })
 	defer release()
-	inside(c.Server(3)).HoldApplier(held)
+	inside.Server(c.Server(3)).HoldApplier(held)
 	go reader.Subscribe(t.Context(), "other", 0)
 	for job := range jobs {
 		kit.Publish(t, healthy, "jobs", strconv.Itoa(job), 1, false)
@@ -69,7 +70,7 @@ func TestStuckApplierLosesItsClientsInAnIdleCluster(t *testing.T) {
 
 	held := make(chan struct{})
 	defer close(held)
-	inside(c.Server(3)).HoldApplier(held)
+	inside.Server(c.Server(3)).HoldApplier(held)
 	go reader.Subscribe(t.Context(), "other", 0)
 	kit.Await(t, "the client to be closed", func() bool { return reader.Err() != nil })
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/inside"
 )
 
 var manySessions = flag.Int("sessions", 34_000, "how many sessions TestRemovingManySessions removes")
@@ -30,7 +31,8 @@ func TestRemovingManySessions(t *testing.T) {
 	go func() { ended <- s.Run(ctx) }()
 	t.Cleanup(func() { kit.Must(t, <-ended) })
 
-	i := readyInstance(t, s)
+	kit.Must(t, s.Ready(kit.Context(t)))
+	i := inside.Instance(t, s)
 	kit.Await(t, "the level", func() bool { _, ok := i.Node().Announcement(); return ok })
 	var commands []command.Command
 	for n := range uint64(*manySessions) {

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/inside"
 )
 
 func TestFollowerComparesItsAccessSettings(t *testing.T) {
@@ -41,7 +42,7 @@ func TestFollowerComparesItsAccessSettings(t *testing.T) {
 		kit.Must(t, os.WriteFile(filepath.Join(dirs[step.node], step.file), []byte(step.text), 0o600))
 		c.Server(step.node).Reload()
 		kit.Await(t, "the effect of "+step.text, func() bool {
-			return slices.Equal(inside(c.Server(f)).AccessLacks(), append(step.lacks, "bind-client-ids"))
+			return slices.Equal(inside.Server(c.Server(f)).AccessLacks(), append(step.lacks, "bind-client-ids"))
 		})
 	}
 }
@@ -79,8 +80,8 @@ func TestEveryAccessPartIsCompared(t *testing.T) {
 
 	const allButSameAccess = 12
 	kit.Await(t, "all nodes see all differences", func() bool {
-		return len(inside(c.Server(0)).Status().Configuration.Differences) == allButSameAccess &&
-			len(inside(c.Server(1)).Status().Configuration.Differences) == allButSameAccess &&
-			len(inside(c.Server(f)).AccessLacks()) == allButSameAccess
+		return len(inside.Server(c.Server(0)).Status().Configuration.Differences) == allButSameAccess &&
+			len(inside.Server(c.Server(1)).Status().Configuration.Differences) == allButSameAccess &&
+			len(inside.Server(c.Server(f)).AccessLacks()) == allButSameAccess
 	})
 }

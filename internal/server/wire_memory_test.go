@@ -11,6 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/server"
 	"github.com/foxmq/foxmq/internal/util/memory"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/inside"
 )
 
 // emptyHeap hides the memory of other tests from a node.
@@ -26,8 +28,9 @@ func TestOfferAndBuffersFollowTheMemory(t *testing.T) {
 			var limit atomic.Int64
 			limit.Store(512 << 20)
 			s := startWithMemory(t, foxmq.Options{MaxQueuedBytesTotal: queued}, &limit)
-			i := readyInstance(t, s)
-			settings := inside(s).Settings()
+			kit.Must(t, s.Ready(kit.Context(t)))
+			i := inside.Instance(t, s)
+			settings := inside.Server(s).Settings()
 			packet := settings.BrokerLimits().MaxPacketSize
 
 			for _, bytes := range []int64{256 << 20, 1 << 30} {

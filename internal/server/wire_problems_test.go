@@ -22,6 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/util/logging"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/inside"
 )
 
 // put writes a file, and returns its path.
@@ -80,7 +81,7 @@ func startWithFiles(t *testing.T, certificates string) (s *foxmq.Server, dir str
 func awaitProblems(t *testing.T, s *foxmq.Server, kind string, files ...string) (found []inspect.Problem) {
 	t.Helper()
 	ok := kit.Comes(kit.Patience, func() bool {
-		all := inside(s).Status().Problems
+		all := inside.Server(s).Status().Problems
 		found = slices.DeleteFunc(all, func(p inspect.Problem) bool { return p.Kind != kind })
 		var named []string
 		for _, p := range found {
@@ -137,7 +138,7 @@ func TestChangedSettingsAreListedUntilUndone(t *testing.T) {
 	dir := t.TempDir()
 	s := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.SourcesFile = put(t, dir, "foxmq.toml", "# none") }).Server(0)
 	listed := func() bool {
-		return strings.Contains(fmt.Sprint(inside(s).Status().Problems), "only at a restart: mqts")
+		return strings.Contains(fmt.Sprint(inside.Server(s).Status().Problems), "only at a restart: mqts")
 	}
 
 	put(t, dir, "foxmq.toml", "mqts = true")
@@ -151,7 +152,7 @@ func TestALimitThatIsChangedBeyondReachIsLogged(t *testing.T) {
 	core, logged := observer.New(zap.WarnLevel)
 	s := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.Logger = logging.Slog(zap.New(core)) }).Server(0)
 
-	kit.Must(t, inside(s).Settings().Change(map[string]string{"max-payload-size": "15MiB"}))
+	kit.Must(t, inside.Server(s).Settings().Change(map[string]string{"max-payload-size": "15MiB"}))
 	if logged.FilterMessageSnippet("since max-packet-size allows less").Len() != 1 {
 		t.Errorf("the warnings are %v", logged.All())
 	}

@@ -1,19 +1,16 @@
 package traitor
 
 import (
-	"reflect"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/foxmq/foxmq"
-	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/inside"
 )
 
 // thief is a real node whose program submits any command, past all checks of its broker.
@@ -26,22 +23,11 @@ type thief struct {
 	cuts       bool   // it sends each command in fragments
 }
 
-// part returns a private part of the running server, as a changed program could.
-func part[T any](th *thief, name string) *T {
-	server := reflect.ValueOf(th.server).Elem()
-	mu := (*sync.Mutex)(server.FieldByName("mu").Addr().UnsafePointer())
-	mu.Lock()
-	defer mu.Unlock()
-
-	field := server.FieldByName("current").Elem().FieldByName(name)
-	return reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(*T)
-}
-
 // read shows the state, with all that was ordered before.
 func (th *thief) read(f func(*replica.Machine)) {
 	th.t.Helper()
 	th.expect(effect.Applied, &command.Tick{})
-	kit.Must(th.t, part[node.Host](th, "node").Do(f))
+	kit.Must(th.t, inside.Instance(th.t, th.server).Node().Do(f))
 }
 
 // expect submits commands, and wants each to have the outcome.
@@ -54,7 +40,8 @@ func (th *thief) expect(want effect.Outcome, commands ...command.Command) {
 		last = append(last, len(sent)-1)
 	}
 
-	outcomes, err := part[broker.Broker](th, "broker").Order(kit.Context(th.t), fair.Key{}, sent...)
+	parts := inside.Instance(th.t, th.server)
+	outcomes, err := parts.Broker().Order(kit.Context(th.t), fair.Key{}, sent...)
 	if len(outcomes) < len(sent) {
 		th.t.Fatalf("%s: %v", th.host, err)
 	}
