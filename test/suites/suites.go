@@ -52,13 +52,14 @@ func quickSuite(all []testPackage) []step {
 }
 
 // systemSuite has what the quick suite leaves out. It runs three packages at a time: clusters of
-// real processes often wait, but more of them would starve each other.
+// real processes often wait, but more of them would starve each other. The timeout is for test/lives,
+// which gets only the processor time that the others leave, and so lasts as long as all of them.
 func systemSuite(all []testPackage) []step {
 	outer := func(p testPackage) bool { return !p.isQuick() && !p.in("./test/outside") }
 	inner := func(p testPackage) bool { return p.isQuick() && !p.hasMutations() }
 
 	return []step{
-		{"the suites of test/", []string{"-p=3", "-timeout=30m"}, paths(all, outer)},
+		{"the suites of test/", []string{"-p=3", "-timeout=45m"}, paths(all, outer)},
 		deepStep("the tests that -short skips or shortens", all, inner),
 		deepStep("the same for consensus, with planted bugs", all, testPackage.hasMutations, "-tags=mutations"),
 	}
