@@ -316,12 +316,14 @@ func parseSources(t *testing.T, patterns ...string) (files []*ast.File) {
 	return files
 }
 
-// selectorsRead returns each x.y whose value the files use.
+// selectorsRead returns each x.y whose value the files use, other than to validate it.
 func selectorsRead(files []*ast.File) (read []*ast.SelectorExpr) {
 	assigned := map[ast.Expr]bool{}
 	for _, file := range files {
-		for n := range ast.Preorder(file) {
+		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
+			case *ast.FuncDecl:
+				return n.Name.Name != "validate"
 			case *ast.AssignStmt:
 				for _, left := range n.Lhs {
 					assigned[left] = true
@@ -331,7 +333,8 @@ func selectorsRead(files []*ast.File) (read []*ast.SelectorExpr) {
 					read = append(read, n)
 				}
 			}
-		}
+			return true
+		})
 	}
 	return read
 }
