@@ -28,7 +28,7 @@ func TestBrokenDiskHoldsUpNobody(t *testing.T) {
 		node := bridgeOwner(t, s)
 		guest := kit.Dial(t, s.Nodes[node].MQTT, client.Options{Version: mqtt.V311, ClientID: "guest"})
 		s.Logf("%s: the disk of node %d", kind, node)
-		mend := breakDisk(t, s, kind, node)
+		mend := breakDisk(s, kind, node)
 		awaitClosed(t, guest)
 		expectRefused(t, s.Nodes[node])
 		s.AwaitWork()
@@ -47,10 +47,9 @@ func TestBrokenDiskHoldsUpNobody(t *testing.T) {
 }
 
 // breakDisk injects a disk fault from which the node cannot recover by itself.
-func breakDisk(t *testing.T, s *trial.Trial, kind string, node int) (mend func()) {
-	t.Helper()
+func breakDisk(s *trial.Trial, kind string, node int) (mend func()) {
 	if kind == trial.Full {
-		return trial.KeepFull(t, s.DataDir(node))
+		return s.KeepFull(node)
 	}
 	return s.HarmDisk(kind, node)
 }

@@ -100,11 +100,16 @@ func Fill(t testing.TB, dir string) (remove func()) {
 	}
 }
 
-// KeepFull is like Fill, but also takes the space that becomes free later. Otherwise a node that
-// has old log or history removes them, and goes on.
-func KeepFull(t testing.TB, dir string) (remove func()) {
+// KeepFull fills a node's disk, and also takes the space that becomes free later. Otherwise a node
+// that has old log or history removes them, and goes on.
+func (tr *Trial) KeepFull(node int) (remove func()) {
+	t := tr.t
 	t.Helper()
-	file, err := os.CreateTemp(dir, "filling")
+	if !tr.config.Disks {
+		t.Fatal("KeepFull needs Config.Disks")
+	}
+
+	file, err := os.CreateTemp(tr.DataDir(node), "filling")
 	kit.Must(t, err)
 	kit.Must(t, takeFreeSpace(file))
 
