@@ -53,7 +53,7 @@ func quickSuite(all []testPackage) []step {
 
 // systemSuite has what the quick suite leaves out. It runs three packages at a time: clusters of
 // real processes often wait, but more of them would starve each other. The timeout is for test/lives,
-// which gets only the processor time that the others leave, and so lasts as long as all of them.
+// which only computes. Beside the many processes of the others, it gets less than half a core.
 func systemSuite(all []testPackage) []step {
 	outer := func(p testPackage) bool { return !p.isQuick() && !p.in("./test/outside") }
 	inner := func(p testPackage) bool { return p.isQuick() && !p.hasMutations() }

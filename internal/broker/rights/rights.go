@@ -53,7 +53,8 @@ func (c *Client) Decide(q *users.Question) users.Verdict {
 // MayPublish reports whether the client may publish a message. The argument empty is true if the
 // message has no payload.
 func (c *Client) MayPublish(name string, qos byte, retain, empty bool) bool {
-	// For most publishes only the rules decide, and a Question would cost more than they do.
+	// For most publishes only the rules decide, and a Question would cost more than they do. The
+	// broker's mayPublish takes the same shortcut before it gets here.
 	if !strings.HasPrefix(name, "$") {
 		return c.Rules.MayPublish(c.User, c.ID, name, qos, retain)
 	}

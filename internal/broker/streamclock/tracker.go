@@ -17,8 +17,8 @@ const maxSightings = 64
 func Local(elapsed time.Duration) int64 { return int64(elapsed) + 1 }
 
 // Tracker keeps a node's Clock up to date from the results of the stream
-// (docs/internals/architecture.md, "Ticks and clocks"). Only the apply goroutine may call Update
-// and Age. Any goroutine may call the other methods.
+// (docs/internals/architecture.md, "Ticks and clocks"). Only the apply goroutine may call Update,
+// Age and AppliedTime. Any goroutine may call the other methods.
 type Tracker struct {
 	stopwatch *clock.Stopwatch
 	caughtUp  func() bool
