@@ -130,7 +130,7 @@ func (r thinRun) away(s *sample) error {
 	s.add(usualReceived, usual)
 
 	// A killed node would take its network namespace with it.
-	check(r.t, syscall.Kill(r.PIDs[thinNode], syscall.SIGSTOP))
+	check(r.t, cluster.Freeze(r.PIDs[thinNode]))
 	received, ordered = r.received(), load.ordered()
 	time.Sleep(thinPeriod)
 	missed := load.ordered() - ordered

@@ -9,13 +9,15 @@ import (
 )
 
 // Pause freezes the node's process, like a machine that hangs.
-func (c *Cluster) Pause(i int) { c.signal(i, syscall.SIGSTOP) }
+func (c *Cluster) Pause(i int) {
+	c.t.Helper()
+	kit.Must(c.t, Freeze(c.Nodes[i].cmd.Process.Pid))
+	c.Nodes[i].paused.Store(true)
+}
 
 // Resume lets a paused node go on.
-func (c *Cluster) Resume(i int) { c.signal(i, syscall.SIGCONT) }
-
-func (c *Cluster) signal(i int, s syscall.Signal) {
+func (c *Cluster) Resume(i int) {
 	c.t.Helper()
-	kit.Must(c.t, c.Nodes[i].cmd.Process.Signal(s))
-	c.Nodes[i].paused.Store(s == syscall.SIGSTOP)
+	kit.Must(c.t, c.Nodes[i].cmd.Process.Signal(syscall.SIGCONT))
+	c.Nodes[i].paused.Store(false)
 }

@@ -1,0 +1,69 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+const hangVariable = "FOXMQ_TEST_HANG"
+
+// Only while packages are initialized is it certain that code runs on the main thread.
+func init() {
+	if os.Getenv(hangVariable) != "" {
+		hang()
+	}
+}
+
+// hang makes its thread wait as it would for a disk, where SIGSTOP does not wake it. The parent of
+// a vfork waits in that way until its child exits, and this child first waits for its input to end.
+func hang() {
+	child, _, _ := syscall.RawSyscall(syscall.SYS_CLONE, syscall.CLONE_VFORK, 0, 0)
+	if child == 0 {
+		_, _ = syscall.Write(1, []byte("the parent hangs"))
+		_, _ = syscall.Read(0, make([]byte, 1))
+	}
+	syscall.Exit(0)
+}
+
+// threadStates returns a letter for each thread: D waits as for a disk, and T is stopped.
+func threadStates(pid int) (states string) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	for _, file := range files {
+		stat, _ := os.ReadFile(file)
+		if _, rest, ok := strings.Cut(string(stat), ") "); ok {
+			states += rest[:1]
+		}
+	}
+	return states
+}
+
+func TestFreezeStopsTheOtherThreadsWhileOneHangs(t *testing.T) {
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = append(os.Environ(), hangVariable+"=1")
+	_, err := cmd.StdinPipe()
+	kit.Must(t, err)
+	said, err := cmd.StdoutPipe()
+	kit.Must(t, err)
+
+	kit.Must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+
+	_, err = said.Read(make([]byte, 1))
+	kit.Must(t, err)
+
+	kit.Must(t, Freeze(cmd.Process.Pid))
+	kit.Await(t, "the other threads to stop", func() bool {
+		states := threadStates(cmd.Process.Pid)
+		return len(states) > 1 && strings.ReplaceAll(states, "T", "") == "D"
+	})
+}
