@@ -24,10 +24,12 @@ func init() {
 // hang makes its thread wait as it would for a disk, where SIGSTOP does not wake it. The parent of
 // a vfork waits in that way until its child exits, and this child first waits for its input to end.
 func hang() {
-	child, _, _ := syscall.RawSyscall(syscall.SYS_CLONE, syscall.CLONE_VFORK, 0, 0)
+	child, _, _ := syscall.RawSyscall(syscall.SYS_CLONE, syscall.CLONE_VFORK|uintptr(syscall.SIGCHLD), 0, 0)
 	if child == 0 {
 		_, _ = syscall.Write(1, []byte("the parent hangs"))
 		_, _ = syscall.Read(0, make([]byte, 1))
+	} else {
+		_, _ = syscall.Wait4(int(child), nil, 0, nil)
 	}
 	syscall.Exit(0)
 }
@@ -47,14 +49,15 @@ func threadStates(pid int) (states string) {
 func TestFreezeStopsTheOtherThreadsWhileOneHangs(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), hangVariable+"=1")
-	_, err := cmd.StdinPipe()
+	input, err := cmd.StdinPipe()
 	kit.Must(t, err)
 	said, err := cmd.StdoutPipe()
 	kit.Must(t, err)
 
 	kit.Must(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
+		_ = input.Close()
+		_ = cmd.Process.Signal(syscall.SIGCONT)
 		_ = cmd.Wait()
 	})
 
