@@ -5,18 +5,19 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Subscribers of everything that never read are sent more than a node keeps for one client. Nobody
-// else notices: one at QoS 0 loses messages, one at QoS 1 its connection.
-func TestSubscribersThatNeverRead(t *testing.T) {
+// Subscribers that hardly read are sent more than a node keeps for one client. Nobody else notices:
+// one at QoS 0 loses messages, one at QoS 1 its connection.
+func TestSubscribersThatHardlyRead(t *testing.T) {
 	s := steady(t, "--max-packet-size", "1048576", "--max-queued-bytes", "4194304")
-	deaf(t, s.Nodes[1].MQTT, "deaf-0", 0)
-	deaf(t, s.Nodes[1].MQTT, "deaf-1", 1)
+	subscribeSlowly(t, s.Nodes[1].MQTT, "slow-0", 0)
+	subscribeSlowly(t, s.Nodes[1].MQTT, "slow-1", 1)
 	var read atomic.Int32 // by a client of each node
 	for _, n := range s.Nodes {
 		reader := kit.Dial(t, n.MQTT, client.Options{OnMessage: func(*mqtt.Publish) { read.Add(1) }})
@@ -33,11 +34,12 @@ func TestSubscribersThatNeverRead(t *testing.T) {
 		kit.Publish(t, flooder, "flood", payload, 1, false)
 		s.Until("all have read it", func() bool { return int(read.Load()) == (i+1)*nodes }) // or the machine is slow
 	}
-	t.Fatal("nobody who never reads has suffered")
+	t.Fatal("the slow subscribers have lost nothing")
 }
 
-// deaf connects a client that subscribes to what is published to "flood" and never reads.
-func deaf(t *testing.T, addr, id string, qos byte) {
+// subscribeSlowly connects a client that subscribes to "flood", and reads 4 KiB a second. If it read
+// nothing, the write time-out would close it on a slow machine before its queue is full.
+func subscribeSlowly(t *testing.T, addr, id string, qos byte) {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -55,4 +57,12 @@ func deaf(t *testing.T, addr, id string, qos byte) {
 	if err := p.Send(subscribe); err != nil {
 		t.Fatal(err)
 	}
+
+	go func() {
+		for range time.Tick(time.Second) {
+			if _, err := conn.Read(make([]byte, 4<<10)); err != nil {
+				return
+			}
+		}
+	}()
 }
