@@ -29,11 +29,15 @@ type server struct {
 
 func start(t *testing.T) *server {
 	t.Helper()
-	c := cluster.New(t, cluster.Config{Nodes: 1, Doors: true})
+	flags := []string{"--connect-timeout", (2 * kit.Patience).String()} // a handshake may pause for half of it
+	c := cluster.New(t, cluster.Config{Nodes: 1, Doors: true, Flags: flags})
 	s := &server{c, c.Nodes[0].QUIC, c.Nodes[0].Trust()}
 	s.trust.NextProtos, s.trust.MinVersion = []string{"mqtt"}, tls.VersionTLS13
 	return s
 }
+
+// patient lets a handshake pause on a busy machine. By default, quic-go gives up after five seconds.
+var patient = &quic.Config{HandshakeIdleTimeout: kit.Patience}
 
 // newTransport returns a socket of a client's.
 func newTransport(t *testing.T) *quic.Transport {
@@ -49,7 +53,7 @@ func newTransport(t *testing.T) *quic.Transport {
 
 // open connects, but for MQTT. Several clients may share a transport.
 func (s *server) open(ctx context.Context, transport *quic.Transport) (*conn, error) {
-	connection, err := transport.Dial(ctx, s.addr, s.trust, nil)
+	connection, err := transport.Dial(ctx, s.addr, s.trust, patient)
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,8 @@ func (c *otherConn) RemoteAddr() net.Addr {
 
 // openOther connects, but for MQTT.
 func (s *server) openOther(ctx context.Context, endpoint *other.Endpoint) (*otherConn, error) {
-	connection, err := endpoint.Dial(ctx, "udp", s.addr.String(), &other.Config{TLSConfig: s.trust})
+	config := &other.Config{TLSConfig: s.trust, HandshakeTimeout: kit.Patience}
+	connection, err := endpoint.Dial(ctx, "udp", s.addr.String(), config)
 	if err != nil {
 		return nil, err
 	}

@@ -159,7 +159,7 @@ func (s *server) hearYourself(ctx context.Context, transport *quic.Transport, to
 func testWrongProtocol(t *testing.T, s *server) {
 	trust := s.trust.Clone()
 	trust.NextProtos = []string{"h3"}
-	_, err := newTransport(t).Dial(kit.Context(t), s.addr, trust, nil)
+	_, err := newTransport(t).Dial(kit.Context(t), s.addr, trust, patient)
 	var refusal *quic.TransportError
 	if !errors.As(err, &refusal) || !refusal.ErrorCode.IsCryptoError() {
 		t.Errorf("got %v", err)
