@@ -54,6 +54,10 @@ func startExampleCluster(t *testing.T, root string, change ...func(*foxmq.Option
 func (c *exampleCluster) launch(t *testing.T, l language, example string, args ...string) *running {
 	t.Helper()
 	env := append(exampleEnv(l.root), "FOXMQ_PASSWORD="+c.password)
+	if example == "counter" || example == "transfer" {
+		// They do not flush their lines, by which linesOfBoth sees their progress.
+		env = append(env, "PYTHONUNBUFFERED=1")
+	}
 	return launchWith(t, env, l.program, append([]string{fmt.Sprintf(l.example, example)}, args...)...)
 }
 
