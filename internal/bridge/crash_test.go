@@ -43,7 +43,11 @@ func (n *loneNode) Do(f func(*replica.Machine)) error {
 	return nil
 }
 
-func (n *loneNode) Order(_ context.Context, _ fair.Key, all ...command.Command) (outcomes []effect.Outcome, _ error) {
+func (n *loneNode) Order(ctx context.Context, _ fair.Key, all ...command.Command) (outcomes []effect.Outcome, _ error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, cmd := range all {
@@ -53,6 +57,26 @@ func (n *loneNode) Order(_ context.Context, _ fair.Key, all ...command.Command) 
 		outcomes = append(outcomes, res.Outcome)
 	}
 	return outcomes, nil
+}
+
+// newLoneBridges returns the bridges of a loneNode.
+func newLoneBridges(t *testing.T, log *zap.Logger, load connector.Loader) (*Bridges, *loneNode) {
+	t.Helper()
+	node := &loneNode{machine: replica.New(1, limit.Defaults)}
+	node.machine.VerifyPromises(func(*event.LevelPromise) bool { return true })
+
+	members := rpc.New(rpc.Config{Numbers: func() []int { return []int{0} }})
+	b := New(Config{
+		Stream: node, Node: node, Members: members, Losses: &loss.Ledger{}, Log: log,
+		SecretsDir: t.TempDir(), Loader: load,
+	})
+	node.history = history.Open(history.Config{Dir: t.TempDir(), Held: b.Observe})
+	b.cfg.History = node.history
+	node.history.Resume(node.machine)
+
+	rise := &command.Rise{Level: level.RobotBridges, Promises: []event.LevelPromise{{Level: level.RobotBridges}}}
+	_, _ = node.Order(t.Context(), fair.Key{}, rise)
+	return b, node
 }
 
 // buggyRemote is a connector that panics at the topic "odd" until it is mended.
@@ -92,21 +116,11 @@ func TestAPanicRestartsOnlyItsBridge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		remotes := map[string]*buggyRemote{"buggy": {}, "sound": {mended: true}}
 		core, logs := observer.New(zap.ErrorLevel)
-		node := &loneNode{machine: replica.New(1, limit.Defaults)}
-		node.machine.VerifyPromises(func(*event.LevelPromise) bool { return true })
-
-		members := rpc.New(rpc.Config{Numbers: func() []int { return []int{0} }})
-		b := New(Config{
-			Stream: node, Node: node, Members: members, Losses: &loss.Ledger{}, Log: zap.New(core),
-			SecretsDir: t.TempDir(),
-			Loader: func(_ connector.Settings, b connector.Bridge) (connector.Dial, error) {
-				conn := remotes[b.Name]
-				return func(context.Context, connector.Lease) (connector.Conn, error) { return conn, nil }, nil
-			},
-		})
-		node.history = history.Open(history.Config{Dir: t.TempDir(), Held: b.Observe})
-		b.cfg.History = node.history
-		node.history.Resume(node.machine)
+		load := func(_ connector.Settings, b connector.Bridge) (connector.Dial, error) {
+			conn := remotes[b.Name]
+			return func(context.Context, connector.Lease) (connector.Conn, error) { return conn, nil }, nil
+		}
+		b, node := newLoneBridges(t, zap.New(core), load)
 
 		set := &command.SetBridges{}
 		for _, name := range []string{"buggy", "sound"} {
@@ -114,8 +128,7 @@ func TestAPanicRestartsOnlyItsBridge(t *testing.T) {
 			spec := command.BridgeSpec{Name: name, Sends: true, Filters: []string{"#"}, Config: config}
 			set.Specs = append(set.Specs, spec)
 		}
-		rise := &command.Rise{Level: level.RobotBridges, Promises: []event.LevelPromise{{Level: level.RobotBridges}}}
-		_, _ = node.Order(t.Context(), fair.Key{}, rise, set, &command.Connect{Connection: 1, ClientID: "c"})
+		_, _ = node.Order(t.Context(), fair.Key{}, set, &command.Connect{Connection: 1, ClientID: "c"})
 		for _, topic := range []string{"before", "odd", "after"} {
 			publish := &command.Publish{Connection: 1, Message: command.Message{Topic: topic}}
 			_, _ = node.Order(t.Context(), fair.Key{}, publish)

@@ -51,10 +51,6 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 	a := Applied{Added: []string{}, Changed: []string{}, Unchanged: []string{}, Removed: []string{}}
 	cmd := &command.SetBridges{}
 	for _, p := range plans {
-		for _, warning := range b.warnings(p) {
-			a.Warnings = append(a.Warnings, "bridge "+p.Name+": "+warning)
-		}
-
 		switch cmd.Specs = append(cmd.Specs, p.Spec); b.state(p.Name).Config {
 		case "":
 			a.Added = append(a.Added, p.Name)
@@ -78,7 +74,18 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 	if outcome == effect.Full {
 		return Applied{}, ErrMemory
 	}
-	return a, err
+	if err != nil {
+		return a, err
+	}
+
+	// The warnings come last, since they read certificates. On a slow machine, that would use up the
+	// command's deadline.
+	for _, p := range plans {
+		for _, warning := range b.warnings(p) {
+			a.Warnings = append(a.Warnings, "bridge "+p.Name+": "+warning)
+		}
+	}
+	return a, nil
 }
 
 // warnings returns a bridge's rules without effect, and why this node cannot run it, as for a missing
