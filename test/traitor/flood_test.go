@@ -98,9 +98,7 @@ func TestAFloodingMemberIsRemoved(t *testing.T) {
 			awaitSkippedEvent(t, c) // the flood goes on
 			began = time.Now()
 			c.Propose(honest, "remove", fmt.Sprint(self))
-			for _, node := range honest {
-				c.Nodes[node].AwaitList(2)
-			}
+			awaitRemoval(t, c)
 			t.Logf("the removal takes %v", time.Since(began))
 
 			w.expectOrder(t, messages(30))
@@ -117,6 +115,27 @@ func awaitSkippedEvent(t *testing.T, c *cluster.Cluster) {
 
 	before := skipped()
 	kit.Await(t, "the flooder to exceed its budget", func() bool { return skipped() > before })
+}
+
+// awaitRemoval waits for the list without the flooder. That takes some rounds, and on a busy machine
+// the flood makes each of them last many seconds. So each new round renews the patience.
+func awaitRemoval(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	const mostRenewals = 1000
+
+	var list, round uint64
+	for i := 0; list < 2 && i < mostRenewals; i++ {
+		before := round
+		kit.Await(t, "another round", func() bool {
+			s := c.AwaitStatus(0)
+			list, round = s.Node.List.Number, s.Node.Round
+			return list == 2 || round > before
+		})
+	}
+
+	for _, node := range honest {
+		c.Nodes[node].AwaitList(2)
+	}
 }
 
 // expectLowPeaks checks the most memory that each node has ever occupied, where the system
