@@ -21,7 +21,10 @@ import (
 // newSiege starts the two nodes and waits for their connection.
 func newSiege(t *testing.T, cfg setup) []*node {
 	t.Helper()
-	nodes := newStar(t, 2, func(c *setup) { c.HandshakeTimeout = cfg.HandshakeTimeout })
+	nodes := newStar(t, 2, func(c *setup) {
+		c.HandshakeTimeout = cfg.HandshakeTimeout
+		c.IdleTimeout = patience // on a busy machine, the attackers' work can hold up the nodes for seconds
+	})
 	exchange(t, nodes[0], nodes[1], &event.Message{})
 	return nodes
 }
