@@ -87,13 +87,18 @@ func (s *site) try(args ...string) (string, error) {
 func (s *site) run(want string, args ...string) string {
 	s.t.Helper()
 	out, err := s.try(args...)
-	if repeatable := args[0] == "pause" || args[0] == "resume"; repeatable && cluster.OrderedLate(out) {
+	if repeatable := args[0] == "pause" || args[0] == "resume"; repeatable && orderedLate(out) {
 		out, err = s.try(args...)
 	}
 	if err != nil || !strings.Contains(out, want) {
 		s.t.Fatalf("foxmq bridge %v: %v\n%s\nwant %q", args, err, out, want)
 	}
 	return out
+}
+
+// orderedLate reports whether a command says that a busy machine has not ordered it in time.
+func orderedLate(out string) bool {
+	return strings.Contains(out, "not confirmed within") || strings.Contains(out, "ordered after its deadline")
 }
 
 // fails runs foxmq bridge, which has to fail with a text.
@@ -110,7 +115,7 @@ func (s *site) apply(format string, args ...any) {
 	file := s.write("bridges.toml", fmt.Sprintf(format, args...))
 	kit.Await(s.t, "the configuration to be ordered", func() bool {
 		out, err := s.try("apply", "--remove", file)
-		if err != nil && !cluster.OrderedLate(out) {
+		if err != nil && !orderedLate(out) {
 			s.t.Fatal(out)
 		}
 		return err == nil

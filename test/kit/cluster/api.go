@@ -26,23 +26,8 @@ func (n *Node) Token() string {
 }
 
 // Request sends a request to the node's admin API. An empty token or a nil body is left out; any
-// other body is sent as JSON. A PUT can safely be repeated, so it is sent once more if it was
-// ordered late.
+// other body is sent as JSON.
 func (n *Node) Request(token, method, path string, body any) (code int, answer []byte) {
-	n.t.Helper()
-	code, answer = n.requestOnce(token, method, path, body)
-	if method == http.MethodPut && OrderedLate(string(answer)) {
-		return n.requestOnce(token, method, path, body)
-	}
-	return code, answer
-}
-
-// OrderedLate reports whether an answer says that a busy machine has not ordered a change in time.
-func OrderedLate(answer string) bool {
-	return strings.Contains(answer, "not confirmed within") || strings.Contains(answer, "ordered after its deadline")
-}
-
-func (n *Node) requestOnce(token, method, path string, body any) (code int, answer []byte) {
 	n.t.Helper()
 	check := func(err error) {
 		n.t.Helper()
