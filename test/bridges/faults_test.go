@@ -165,11 +165,10 @@ func (tr *trial) stopSide() {
 func (tr *trial) freezeOwner() {
 	owner := tr.avoidOwner("tested")
 	terms := func() int { return strings.Count(tr.Nodes[owner].Said(), "no longer runs the bridge") }
-	ended := terms()
 	tr.Slow(500 * time.Millisecond)
 	tr.phase()
 	tr.Pause(owner)
-	wake := time.After(sized(0, 30*time.Second))
+	wake, ended := time.After(sized(0, 30*time.Second)), terms()
 	tr.Slow(0)
 	tr.phase()
 	tr.settle()
