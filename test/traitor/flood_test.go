@@ -118,19 +118,15 @@ func awaitSkippedEvent(t *testing.T, c *cluster.Cluster) {
 }
 
 // awaitRemoval waits for the list without the flooder. That takes some rounds, and on a busy machine
-// the flood makes each of them last many seconds. So each new round renews the patience.
+// the flood makes each of them last many seconds.
 func awaitRemoval(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	const mostRenewals = 1000
-
-	var list, round uint64
-	for i := 0; list < 2 && i < mostRenewals; i++ {
-		before := round
-		kit.Await(t, "another round", func() bool {
-			s := c.AwaitStatus(0)
-			list, round = s.Node.List.Number, s.Node.Round
-			return list == 2 || round > before
-		})
+	removed := func() bool {
+		s, err := c.Status(0)
+		return err == nil && s.Node.List.Number == 2
+	}
+	if !kit.Comes(5*kit.Patience, removed) {
+		t.Fatal("the flooder is still a member")
 	}
 
 	for _, node := range honest {
