@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -23,7 +24,11 @@ func newSiege(t *testing.T, cfg setup) []*node {
 	t.Helper()
 	nodes := newStar(t, 2, func(c *setup) {
 		c.HandshakeTimeout = cfg.HandshakeTimeout
-		c.IdleTimeout = patience // on a busy machine, the attackers' work can hold up the nodes for seconds
+
+		// On a busy machine, the attackers' own work can hold up the nodes for seconds.
+		if os.Getenv("FOXMQ_LONG") == "" {
+			c.IdleTimeout = patience
+		}
 	})
 	exchange(t, nodes[0], nodes[1], &event.Message{})
 	return nodes
