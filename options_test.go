@@ -323,7 +323,7 @@ func selectorsRead(files []*ast.File) (read []*ast.SelectorExpr) {
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncDecl:
-				return n.Name.Name != "validate"
+				return !strings.EqualFold(n.Name.Name, "validate")
 			case *ast.AssignStmt:
 				for _, left := range n.Lhs {
 					assigned[left] = true
