@@ -22,7 +22,8 @@ SHARING := build $(CHECKS) vuln fmt test test-system test-soaks image manifest t
 $(SHARING): export CGO_ENABLED := 0
 $(SHARING) test-race compile-race: export GOFLAGS := $(COMPILER) $(shell $(GO) env GOFLAGS) -trimpath
 
-# These packages only compute. Left out of the race detector, they save tests with handshakes a fifth of their time.
+# The race detector skips these packages, which only compute. It then misses a race on a buffer that
+# only they touch, and tests with handshakes take a fifth less time.
 UNWATCHED := $(addprefix crypto/internal/fips140/,nistec edwards25519 mlkem bigmod sha3) filippo.io/nistec golang.org/x/crypto/argon2 regexp
 test-race compile-race: export GOFLAGS += $(UNWATCHED:%=-gcflags=%/...=-race=false)
 

@@ -78,8 +78,8 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 		return a, err
 	}
 
-	// The warnings come last, since they read certificates. On a slow machine, that would use up the
-	// command's deadline.
+	// Collect the warnings after ordering: they read certificates, which on a slow machine could use
+	// up the command's deadline.
 	for _, p := range plans {
 		for _, warning := range b.warnings(p) {
 			a.Warnings = append(a.Warnings, "bridge "+p.Name+": "+warning)

@@ -29,7 +29,9 @@ type server struct {
 
 func start(t *testing.T) *server {
 	t.Helper()
-	flags := []string{"--connect-timeout", (2 * kit.Patience).String()} // a handshake may pause for half of it
+
+	// The listener lets a handshake pause for half of --connect-timeout.
+	flags := []string{"--connect-timeout", (2 * kit.Patience).String()}
 	c := cluster.New(t, cluster.Config{Nodes: 1, Doors: true, Flags: flags})
 	s := &server{c, c.Nodes[0].QUIC, c.Nodes[0].Trust()}
 	s.trust.NextProtos, s.trust.MinVersion = []string{"mqtt"}, tls.VersionTLS13
