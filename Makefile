@@ -22,11 +22,6 @@ SHARING := build $(CHECKS) vuln fmt test test-system test-soaks image manifest t
 $(SHARING): export CGO_ENABLED := 0
 $(SHARING) test-race compile-race: export GOFLAGS := $(COMPILER) $(shell $(GO) env GOFLAGS) -trimpath
 
-# The race detector skips these packages, which only compute. It then misses a race on a buffer that
-# only they touch, and tests with handshakes take a fifth less time.
-UNWATCHED := $(addprefix crypto/internal/fips140/,nistec edwards25519 mlkem bigmod sha3) filippo.io/nistec golang.org/x/crypto/argon2 regexp
-test-race compile-race: export GOFLAGS += $(UNWATCHED:%=-gcflags=%/...=-race=false)
-
 # Property tests draw the same cases in every run, except in test-soaks.
 test test-system test-race: export RAPID_SEED = $(SEED)
 
