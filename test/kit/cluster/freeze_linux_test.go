@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"unsafe"
 
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -24,13 +25,16 @@ func init() {
 // hang makes its thread wait as it would for a disk, where SIGSTOP does not wake it. The parent of
 // a vfork waits in that way until its child exits, and this child first waits for its input to end.
 func hang() {
+	var one byte
 	child, _, _ := syscall.RawSyscall(syscall.SYS_CLONE, syscall.CLONE_VFORK|uintptr(syscall.SIGCHLD), 0, 0)
 	if child == 0 {
-		_, _ = syscall.Write(1, []byte("the parent hangs"))
-		_, _ = syscall.Read(0, make([]byte, 1))
-	} else {
-		_, _ = syscall.Wait4(int(child), nil, 0, nil)
+		// The child has none of the runtime's other threads, so any ordinary call could wait for ever.
+		_, _, _ = syscall.RawSyscall(syscall.SYS_WRITE, 1, uintptr(unsafe.Pointer(&one)), 1)
+		_, _, _ = syscall.RawSyscall(syscall.SYS_READ, 0, uintptr(unsafe.Pointer(&one)), 1)
+		_, _, _ = syscall.RawSyscall(syscall.SYS_EXIT_GROUP, 0, 0, 0)
 	}
+
+	_, _ = syscall.Wait4(int(child), nil, 0, nil)
 	syscall.Exit(0)
 }
 
