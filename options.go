@@ -297,6 +297,9 @@ type Options struct {
 	// How often the node publishes its statistics on the topics below $SYS. 0: never.
 	SysInterval time.Duration `flag:"sys-interval" group:"Topics and history" default:"10s" from:"0" to:"1h" help:"how often to publish statistics on the $SYS topics; 0: never"`
 
+	// Add the statistics that Mosquitto has below $SYS/broker/, such as load/messages/received/1min.
+	MosquittoStatistics bool `flag:"mosquitto-statistics" group:"Topics and history" needs:"sys-interval" help:"add Mosquitto's statistics to the $SYS topics, under its names"`
+
 	// The address at which MQTT 5 clients reach this node. Nodes that have this setting redirect
 	// clients to each other when they are near their limits or are being drained (foxmq drain).
 	// Default: none.

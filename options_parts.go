@@ -119,6 +119,8 @@ func (o *Options) brokerConfig() broker.Fixed {
 		SysInterval:        o.SysInterval,
 		ConnectTimeout:     o.ConnectTimeout,
 		StallDispatchLocal: o.StallDispatch == "local",
+
+		MosquittoStatistics: o.MosquittoStatistics,
 	}
 }
 

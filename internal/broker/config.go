@@ -180,6 +180,8 @@ type Fixed struct {
 	// called on the apply goroutine and must not block.
 	SysInterval time.Duration
 	System      func() []SystemValue
+	// MosquittoStatistics adds Mosquitto's $SYS topics (stats_mosquitto.go).
+	MosquittoStatistics bool
 
 	// Readers limits how many clients' packets are handled at the same time. Default GOMAXPROCS-1,
 	// at least 1.

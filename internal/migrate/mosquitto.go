@@ -80,6 +80,8 @@ func mosquittoDefaults() table {
 		"denied-publish":     "drop",
 		"denied-subscribe":   "ignore",
 		"strict-text":        true,
+
+		"mosquitto-statistics": true,
 	}
 }
 
