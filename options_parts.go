@@ -46,7 +46,7 @@ func (o *Options) parts() server.Config {
 		Dir:             o.Dir,
 		SourcesFile:     o.SourcesFile,
 		Limits:          o.Limits,
-		Topics:          topic.Settings{EMQX: o.EMQXTopics, Sparkplug: o.Sparkplug, NoStatistics: o.SysInterval == 0},
+		Topics:          o.topicSettings(),
 		ClusterAddr:     o.ClusterAddr,
 		ServerReference: o.ServerReference,
 		SameAccess:      o.SameAccess,
@@ -57,6 +57,15 @@ func (o *Options) parts() server.Config {
 		AdminTokenFile:  o.AdminTokenFile,
 
 		WrapDisk: o.disk,
+	}
+}
+
+func (o *Options) topicSettings() topic.Settings {
+	return topic.Settings{
+		EMQX:         o.EMQXTopics,
+		Sparkplug:    o.Sparkplug,
+		NoStatistics: o.SysInterval == 0,
+		Mosquitto:    o.MosquittoStatistics,
 	}
 }
 

@@ -77,6 +77,7 @@ func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
 		if err != nil {
 			return err
 		}
+		c.broker.mosquitto.countReceived(packet)
 		c.broker.conns.unmarkEvictable(c)
 		switch answer, ok := packet.(*mqtt.Auth); {
 		case packet.Type() == mqtt.TypeDisconnect:

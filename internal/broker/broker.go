@@ -57,6 +57,8 @@ type Broker struct {
 	lastOwn    atomic.Int64 // when a transaction of this node was last applied, on the clock of elapsed
 	emqxLogged sync.Map     // the prefixes that client.speaksEMQX has logged
 
+	mosquitto *mosquittoStats // nil without Fixed.MosquittoStatistics
+
 	stuck sync.Map // the StuckClient for each *client that is stuck
 
 	ineffective logging.Seldom // limits the warnings about rules and subscriptions without effect
@@ -118,6 +120,9 @@ func New(config Config) (*Broker, error) {
 	b.unordered.index.mesh = config.Mesh
 	b.losses.Observe = config.Hooks.Dropped
 	b.quit, b.cancel = context.WithCancel(context.Background())
+	if config.MosquittoStatistics && config.SysInterval > 0 {
+		b.mosquitto = newMosquittoStats(&b.config.Hooks.Observer)
+	}
 
 	// These parts refer to the broker itself.
 	b.shares = quota.NewLedger(b.poolState)
@@ -214,6 +219,7 @@ func (b *Broker) Handle(conn net.Conn) { b.handle(conn, b.markNow()) }
 
 // handle serves a connection that has begun after the mark.
 func (b *Broker) handle(conn net.Conn, after mark) {
+	b.mosquitto.countSocket()
 	c := newClient(b, conn)
 	c.handshake.mark = after
 	c.handshake.date(conn)

@@ -156,6 +156,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	if !ok {
 		return nil, errNoConnect
 	}
+	c.broker.mosquitto.countReceived(p)
 
 	c.version = p.Version
 	c.maxPacket = int32(min(p.MaximumPacketSize, math.MaxInt32))

@@ -16,7 +16,12 @@ import (
 // TopicSettings returns the settings that change what topics mean on this node.
 func (b *Broker) TopicSettings() topic.Settings {
 	c := &b.config
-	return topic.Settings{EMQX: c.EMQXTopics, Sparkplug: c.Sparkplug, NoStatistics: c.SysInterval == 0}
+	return topic.Settings{
+		EMQX:         c.EMQXTopics,
+		Sparkplug:    c.Sparkplug,
+		NoStatistics: c.SysInterval == 0,
+		Mosquitto:    c.MosquittoStatistics,
+	}
 }
 
 // WarnOfQueue logs a warning if the filter that an operator has given a queue can get no message.

@@ -165,6 +165,7 @@ func (o *outbox) gather(out *output) bool {
 
 // send writes what was gathered in as few system calls as possible.
 func (o *outbox) send(out *output) error {
+	o.client.broker.mosquitto.countControl(out.buf)
 	if out.noSession {
 		return o.flush(out, nil)
 	}
@@ -176,7 +177,7 @@ func (o *outbox) send(out *output) error {
 		return nil
 	}
 
-	sent := uint64(0)
+	var sent, payloadBytes, pubrels uint64
 	for i := range out.batch {
 		s := &out.batch[i]
 		out.position = i
@@ -192,6 +193,7 @@ func (o *outbox) send(out *output) error {
 			continue
 		case s.Received:
 			out.buf = (&mqtt.Pubrel{PacketID: s.PacketID}).Append(out.buf, c.version)
+			pubrels++
 			continue
 		}
 
@@ -219,6 +221,7 @@ func (o *outbox) send(out *output) error {
 		copied := min(len(payload), writeBuffer)
 		out.buf = append(out.buf, payload[:copied]...)
 		sent++
+		payloadBytes += uint64(len(payload))
 		if len(out.buf) >= writeBuffer {
 			if err := o.flush(out, payload[copied:]); err != nil {
 				return err
@@ -227,6 +230,7 @@ func (o *outbox) send(out *output) error {
 	}
 
 	c.broker.counters.Delivered.Add(sent)
+	c.broker.mosquitto.countSent(payloadBytes, pubrels)
 	c.sent.add(sent, out.now)
 	if err := o.flush(out, nil); err != nil {
 		return err

@@ -66,6 +66,7 @@ func afterConnect(err error) error {
 }
 
 func (c *client) handle(packet mqtt.Packet) error {
+	c.broker.mosquitto.countReceived(packet)
 	if s := c.publisher.slowed.Load(); s != nil && s.skips(packet) || c.ignoresPacket(packet) {
 		return nil
 	}

@@ -12,9 +12,6 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// systemRoot is the prefix of the $SYS topics.
-const systemRoot = "$SYS/broker/"
-
 // SystemValue is the value of a topic below $SYS/broker/.
 type SystemValue struct {
 	Name  string // the topic without $SYS/broker/
@@ -30,7 +27,18 @@ func (b *Broker) runSystemTopics(ctx context.Context) {
 
 	ticks := time.Tick(b.config.SysInterval)
 	for pace.Await(ctx, ticks) {
-		if err := b.config.State.Do(b.publishSystem); err != nil {
+		queued := 0
+		if b.mosquitto != nil {
+			queued = b.queuedMessages() // here, since it must not hold up ordered commands
+		}
+
+		err := b.config.State.Do(func(m *replica.Machine) {
+			if b.mosquitto != nil {
+				b.mosquitto.sample(b, m, queued)
+			}
+			b.publishSystem(m)
+		})
+		if err != nil {
 			return // the node has stopped
 		}
 	}
@@ -67,7 +75,7 @@ func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
 	}
 
 	for _, v := range d.systemValues() {
-		if !topic.Match(filter, systemRoot+v.Name) {
+		if !topic.Match(filter, topic.StatisticsPrefix+v.Name) {
 			continue
 		}
 
@@ -92,12 +100,13 @@ func (d *dispatcher) replaySystemAll(r *request) {
 }
 
 func (v *SystemValue) message() *command.Message {
-	return &command.Message{Topic: systemRoot + v.Name, Payload: []byte(v.Value), Retain: true}
+	return &command.Message{Topic: topic.StatisticsPrefix + v.Name, Payload: []byte(v.Value), Retain: true}
 }
 
 func (d *dispatcher) systemValues() []SystemValue {
 	b := d.broker
 	s := b.Stats()
+	heapBytes := heap()
 	values := []SystemValue{
 		{"uptime", decimal(b.elapsed() / second)},
 		{"clients/connected", decimal(s.Clients)},
@@ -107,10 +116,13 @@ func (d *dispatcher) systemValues() []SystemValue {
 		{"bytes/received", decimal(s.BytesReceived)},
 		{"bytes/sent", decimal(s.BytesSent)},
 		{"subscriptions/local", decimal(d.trie.Len())},
-		{"heap/current", decimal(heap())},
+		{"heap/current", decimal(heapBytes)},
 	}
 	if b.config.System != nil {
 		values = append(values, b.config.System()...)
+	}
+	if b.mosquitto != nil {
+		values = b.mosquitto.appendValues(values, d, &s, heapBytes)
 	}
 	return values
 }

@@ -82,6 +82,14 @@ func (m *Machine) ViewSessions() iter.Seq[SessionView] {
 // Disconnected returns the number of sessions without a connection.
 func (m *Machine) Disconnected() int { return len(m.sessions.byClient) - m.step.Counts.Connections }
 
+// SharedSubscriptions returns the number of members that all groups have together. It visits each group.
+func (m *Machine) SharedSubscriptions() (members int) {
+	for _, g := range m.groups.byName {
+		members += len(g.members)
+	}
+	return members
+}
+
 func (sub *storedSubscription) view() command.Subscription { return sub.on(sub.filter) }
 
 // ViewSubscription returns a subscription of a session, if there is one.

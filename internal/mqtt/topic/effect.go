@@ -1,15 +1,13 @@
 package topic
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Settings are those settings of a node that change what topics mean.
 type Settings struct {
 	EMQX         bool // --emqx-topics
 	Sparkplug    bool // --sparkplug
 	NoStatistics bool // --sys-interval is 0
+	Mosquitto    bool // --mosquitto-statistics
 }
 
 // Use is the purpose for which a filter is given.
@@ -122,32 +120,26 @@ func missesPresence(filter string) bool {
 // bridgeStates begins every BridgeState. The client ID that follows may have several levels.
 const bridgeStates = "$SYS/broker/connection/"
 
-// statistics are the topics below $SYS/broker/ that a node publishes.
-var statistics = []string{
-	"version", "uptime", "heap/current",
-	"clients/connected", "clients/total", "sessions/lasting", "retained/count",
-	"messages/received", "messages/sent", "messages/dropped", "bytes/received", "bytes/sent",
-	"subscriptions/local", "subscriptions/replicated",
-	"cluster/node", "cluster/members", "cluster/peers", "cluster/quorum",
-	"cluster/round", "cluster/index", "cluster/hash",
-}
-
 // neverReported returns why a filter below $SYS gets no messages. A filter that matches statistics
 // is taken to be meant for them, even if it also matches the states of Mosquitto's bridges.
 func neverReported(filter string, use Use, s Settings) string {
 	const client = EMQXEvents + "+/clients/+/"
 	events := Overlaps(filter, client+"connected") || Overlaps(filter, client+"disconnected")
-	values := slices.ContainsFunc(statistics, func(name string) bool { return Overlaps(filter, "$SYS/broker/"+name) })
+	optional := matchesStatistics(filter, mosquittoStatistics)
+	values := matchesStatistics(filter, statistics) || optional && s.Mosquitto
+	states := matchesBridgeState(filter)
 
 	switch {
-	case (events || values) && use == Stream:
+	case (events || values || optional && !states) && use == Stream:
 		return "statistics and events in $SYS reach no shared subscription, queue or history"
 	case events && s.EMQX, values && !s.NoStatistics:
 		return ""
 	case values:
 		return "this node publishes no statistics, since --sys-interval is 0"
-	case matchesBridgeState(filter):
+	case states:
 		return ""
+	case optional:
+		return "Mosquitto's statistics need --mosquitto-statistics"
 	case events:
 		return "events below $SYS/brokers/ need --emqx-topics"
 	case strings.HasPrefix(filter, ReceiptPrefix):
