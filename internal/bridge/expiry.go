@@ -61,29 +61,6 @@ func (o *owner) limitAge(r *connector.Record, maxAge time.Duration) {
 	}
 }
 
-// noteConnection records that the bridge has just connected.
-func (o *owner) noteConnection() {
-	if !o.plan.Traits.Clean {
-		return
-	}
-
-	// The history may lag behind the machine, and would let the outage's last messages pass.
-	_ = o.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		o.connectedFrom.Store(m.Index() + 1)
-	})
-}
-
-// fromOutage reports whether a clean bridge skips a record, since it was not ordered during the
-// present connection. A new owner has had none, so it skips what the former one has left.
-func (o *owner) fromOutage(r *connector.Record) bool {
-	if !o.plan.Traits.Clean || r.Retain || r.Resent {
-		return false
-	}
-
-	from := o.connectedFrom.Load()
-	return from == 0 || r.ID.Index < from
-}
-
 // overdue reports whether a record will never be sent, because of max-age or an outage.
 func (o *owner) overdue(r *connector.Record) bool { return r.Overdue() || o.fromOutage(r) }
 

@@ -65,7 +65,7 @@ type owner struct {
 
 	dialing atomic.Pointer[time.Time] // when the present attempt to connect began; nil if there is none
 
-	// For a clean bridge: the first index after the present connection was made, or 0 without one.
+	// The first index after the present connection was made, or 0 without one; see outage.go.
 	connectedFrom atomic.Uint64
 
 	// Only the goroutine that connects and sends uses the following fields.
@@ -253,6 +253,9 @@ func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error 
 // report records why the bridge is failing; nil means that it works.
 func (o *owner) report(err error) {
 	if advice := tlsutil.CommonNameAdvice(err); advice != "" {
+		if o.plan.MQTT != nil && o.plan.MQTT.NameCheck == nil {
+			advice += ", or set name-check"
+		}
 		err = fmt.Errorf("%w; %s", err, advice)
 	}
 	o.problem.set(err, o.log, "bridge is failing; retrying", "bridge works again")

@@ -229,6 +229,7 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 			// so take the name from its client ID.
 			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID))
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})
+			r.WasRetained = r.Retain
 			r.Retain = rule.RetainOf(r.Retain)
 			o.limitAge(r, rule.MaxAge.Duration())
 			if o.plan.Key == spec.ByTopic {

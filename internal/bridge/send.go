@@ -182,9 +182,10 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 }
 
 // sendable returns the records to send, with their remaining expiry interval, and their indexes in
-// the batch. It leaves out committed, erased and expired records.
+// the batch. It leaves out committed, erased, expired and outdated records.
 func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, inBatch []int) {
 	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
+	outdated := o.outdatedValues(batch)
 	for i := range batch {
 		if o.committed.has(batch[i]) || o.rewind.omits(batch[i]) {
 			continue
@@ -195,7 +196,7 @@ func (o *owner) sendable(batch []*connector.Record) (records []connector.Record,
 		}
 
 		r, fresh := o.aged(batch[i])
-		if !fresh {
+		if !fresh || outdated[batch[i]] {
 			o.countExpired(1)
 			continue
 		}

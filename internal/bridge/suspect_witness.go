@@ -58,7 +58,7 @@ func (o *owner) sendWitness(
 // sendProbe sends a probe if a suspect needs one.
 func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 	h := &o.health
-	if o.plan.Traits.Clean {
+	if o.plan.Traits.Clean || h.last != nil && o.perishable(h.last) {
 		h.last = nil // it may be an old command
 	}
 	if h.last == nil || !o.sendsWitnesses() {

@@ -76,6 +76,45 @@ func TestACleanBridgePassesOnOnlyRetainedValuesFromAnOutage(t *testing.T) {
 	}
 }
 
+func TestABridgeDropsOnlyQoS0InAnOutage(t *testing.T) {
+	t.Parallel()
+	edge, hub := start(t, 1), start(t, 1)
+	up := hub.listen("up/#")
+	edge.awaitLevel(level.ImportedBridges)
+	edge.apply(`[[bridge]]
+		name = "b"
+		key = "client"
+		out = [{ filter = "up/set", max-qos = 0 }, { filter = "up/#" }]
+		[bridge.mqtt]
+		url = %q
+		queue-qos0 = false
+		birth = { topic = "up/state", payload = "online", qos = 1 }
+		will = { topic = "up/state", payload = "offline", qos = 1 }`, hub.Nodes[0].MQTT)
+	hub.expect(up, "up/state", "online")
+
+	edge.run("", "pause", "b")
+	hub.expect(up, "up/state", "offline")
+	device := kit.Dial(t, edge.Nodes[0].MQTT, client.Options{ClientID: "device"})
+	kit.Publish(t, device, "up/alarm", "kept", 1, false)
+	kit.Publish(t, device, "up/alarm", "published at QoS 0", 0, false)
+	kit.Publish(t, device, "up/set", "lowered to QoS 0", 1, false)
+	kit.Publish(t, device, "up/mode", "replaced", 0, true)
+	kit.Publish(t, device, "up/mode", "present", 0, true)
+	kit.Publish(t, device, "up/alarm", "last", 1, false)
+
+	edge.Kill(0)
+	edge.Restart(0)
+	edge.WaitReady(0)
+	edge.run("", "resume", "b")
+	hub.expect(up, "up/state", "online")
+	hub.expect(up, "up/alarm", "kept")
+	hub.expect(up, "up/mode", "present")
+	hub.expect(up, "up/alarm", "last")
+
+	edge.say("up/set", "new")
+	hub.expect(up, "up/set", "new")
+}
+
 // Otherwise the next message would find the connection dead, and be lost with it.
 func TestAnIdleCleanBridgeReconnects(t *testing.T) {
 	t.Parallel()
@@ -147,9 +186,11 @@ func (s *site) retain(topic, payload string) {
 	kit.Publish(s.t, kit.Dial(s.t, s.Nodes[s.at].MQTT, client.Options{}), topic, payload, 1, true)
 }
 
-func (s *site) awaitCleanBridges() {
-	s.Nodes[0].Await("the level for clean bridges", func() bool {
+func (s *site) awaitCleanBridges() { s.awaitLevel(level.CleanBridges) }
+
+func (s *site) awaitLevel(wanted uint64) {
+	s.Nodes[0].Await("the level for the bridge's keys", func() bool {
 		status, _ := s.Status(0)
-		return status.Node.Level.Level >= level.CleanBridges
+		return status.Node.Level.Level >= wanted
 	})
 }

@@ -124,6 +124,9 @@ type Traits struct {
 	// Clean says that a connection gets no record from before it was made, except retained ones
 	// and resent dead letters. It counts as made between the end of Dial and the start of Receive.
 	Clean bool
+	// DropsQoS0 is like Clean for the records at QoS 0. Of the retained ones among them, the
+	// connection gets only each topic's present value.
+	DropsQoS0 bool
 }
 
 // Lease reports whether this node still owns the bridge and may send. It is called before every

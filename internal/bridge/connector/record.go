@@ -78,7 +78,8 @@ type Record struct {
 	MaxAge   time.Duration
 	Deadline time.Time
 
-	Resent bool // it was a dead letter, and an operator has asked to send it again
+	Resent      bool // it was a dead letter, and an operator has asked to send it again
+	WasRetained bool // it was published with the retain flag, which the rule may have cleared
 }
 
 // Overdue reports whether the record is too old to be sent. A connector may then give it the outcome

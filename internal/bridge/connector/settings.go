@@ -96,7 +96,7 @@ func Fingerprint(dir string, s Settings) [sha256.Size]byte {
 
 // SecurityKeys are the settings that decide which server a connector trusts and how it logs in,
 // apart from secrets and the choice of TLS.
-var SecurityKeys = []string{"server-name", "ca-file", "cert-file", "key-file", "alpn", "sasl"}
+var SecurityKeys = []string{"server-name", "name-check", "ca-file", "cert-file", "key-file", "alpn", "sasl"}
 
 // Security returns the values of those SecurityKeys that are set, and the names of all secrets
 // under keys such as password.file. It uses reflection so that no connector can forget one.

@@ -45,6 +45,9 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	}
 	for _, server := range servers {
 		server.TLS = encryption
+		if s.NameCheck != nil {
+			server.TLS = s.NameCheck.Apply(encryption, server.URL.Hostname())
+		}
 	}
 	d := &dialer{settings: s, bridge: b, servers: servers, password: password}
 	return d.dial, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client/endpoint"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
 // Settings are the keys of [bridge.mqtt] in bridges.toml.
@@ -34,6 +35,11 @@ type Settings struct {
 
 	// Clean names the directions in which nothing from an outage is passed on; "" for none.
 	Clean string `toml:"clean"`
+	// QueueQoS0 says whether outgoing messages at QoS 0 wait during an outage; default: true.
+	QueueQoS0 *bool `toml:"queue-qos0"`
+
+	// NameCheck relaxes the check of the name in the server's certificate.
+	NameCheck *tlsutil.NameCheck `toml:"name-check"`
 
 	Will  *Notice `toml:"will"`
 	Birth *Notice `toml:"birth"`
@@ -69,9 +75,10 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		Servers:   s.urls(),
 		Encrypted: encrypts(servers[0]),
 		EndsLoops: s.v5() || s.bridgeBit(),
-		Watches:   s.Will != nil || s.Birth != nil || len(servers) > 1 || s.cleans(CleanOut),
+		Watches:   s.Will != nil || s.Birth != nil || len(servers) > 1 || s.cleans(CleanOut) || s.dropsQoS0(),
 		Window:    s.window(),
 		Clean:     s.cleans(CleanOut),
+		DropsQoS0: s.dropsQoS0(),
 	}
 	for _, server := range servers {
 		address := server.URL.String() // with the query, which may select another broker
@@ -95,7 +102,20 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		s.Will.check("will"),
 		s.Birth.check("birth"),
 		s.CheckTLS(traits.Encrypted),
+		s.checkNameCheck(traits.Encrypted),
 	)
+}
+
+func (s *Settings) checkNameCheck(encrypted bool) error {
+	switch {
+	case s.NameCheck == nil:
+		return nil
+	case *s.NameCheck != tlsutil.CommonName && *s.NameCheck != tlsutil.AnyName:
+		return fmt.Errorf("name-check: want %q or %q", tlsutil.CommonName, tlsutil.AnyName)
+	case !encrypted:
+		return errors.New("name-check: the connection has no TLS; turn it on or remove the key")
+	}
+	return nil
 }
 
 // urls returns the servers as they are written.
@@ -147,6 +167,8 @@ const inflight311 = 100
 func (s *Settings) v5() bool { return versions[s.Version] == mqtt.V5 }
 
 func (s *Settings) cleans(direction string) bool { return s.Clean == direction || s.Clean == CleanBoth }
+
+func (s *Settings) dropsQoS0() bool { return s.QueueQoS0 != nil && !*s.QueueQoS0 }
 
 // SessionDependsOnCluster reports whether the bridge keeps a session under the default client ID.
 func (s *Settings) SessionDependsOnCluster() bool { return s.ClientID == "" && !s.cleans(CleanIn) }

@@ -52,6 +52,15 @@ func TestOneMemberCannotTurnOffTLS(t *testing.T) {
 	}
 }
 
+func TestOneMemberCannotTurnOffTheCheckOfTheName(t *testing.T) {
+	const strict = "[bridge.mqtt]\nurl = 'mqtts://s.invalid'\n"
+	const relaxed = strict + "name-check = 'none'"
+	expectListed(t, "mqtts://s.invalid tls=true", true, strict)
+	expectListed(t, "mqtts://s.invalid tls=true", false, relaxed)
+	expectListed(t, "mqtts://s.invalid name-check=common-name", false, relaxed)
+	expectListed(t, "mqtts://s.invalid name-check=none", true, relaxed)
+}
+
 func TestEveryKindOfBridgeIsPinned(t *testing.T) {
 	for _, kind := range []struct{ server, table, secret string }{
 		{"s.invalid", "[bridge.redis]\nserver = 's.invalid'", "password"},

@@ -35,6 +35,9 @@ func TestMistakesInARobotsKeys(t *testing.T) {
 		{oneServer + "mqtt.will = { topic = 'a', payload = '" + strings.Repeat("x", 4097) + "' }", "4 KiB"},
 		{oneServer + "mqtt.clean = 'yes'", `clean: want "in", "out" or "both"`},
 		{oneServer + "mqtt.clean = true", "clean"},
+		{oneServer + "mqtt.queue-qos0 = 'no'", "queue-qos0"},
+		{oneServer + "mqtt.name-check = ''", `name-check: want "common-name" or "none"`},
+		{oneServer + "mqtt.name-check = 'none'", "name-check: the connection has no TLS"},
 		{oneServer + "max-age = '2s'", "into an out rule"},
 		{hook + "out = [{ filter = '#', max-age = '0s' }]", "want a time"},
 	} {
@@ -52,13 +55,18 @@ func TestARobotsKeysNeedTheirLevel(t *testing.T) {
 		"clean":   twoServers + "mqtt.clean = 'in'",
 		"birth":   oneServer + "mqtt.birth.topic = 'a'",
 		"max-age": hook + "out = [{ filter = 'a' }, { filter = 'b', max-age = '2d' }]",
+
+		"queue-qos0": oneServer + "mqtt.clean = 'in'\nmqtt.queue-qos0 = true",
+		"name-check": all + "mqtt = { url = 'mqtts://a', clean = 'in', name-check = 'none' }",
 	} {
 		plans, err := parse(keys)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		want, differs := map[string]uint64{"": 0, "clean": level.CleanBridges}[key]
+		want, differs := map[string]uint64{
+			"": 0, "clean": level.CleanBridges, "queue-qos0": level.Upgrades, "name-check": level.Upgrades,
+		}[key]
 		if !differs {
 			want = level.RobotBridges
 		}

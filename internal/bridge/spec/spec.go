@@ -120,6 +120,10 @@ func (p *Plan) shortestAge() (shortest time.Duration) {
 // some nodes cannot read the key. The level is 0 if all can.
 func (p *Plan) NewestKey() (key string, needs uint64) {
 	switch {
+	case p.MQTT != nil && p.MQTT.QueueQoS0 != nil:
+		return "queue-qos0", level.ImportedBridges
+	case p.MQTT != nil && p.MQTT.NameCheck != nil:
+		return "name-check", level.ImportedBridges
 	case p.MQTT != nil && p.MQTT.Clean != "":
 		return "clean", level.CleanBridges
 	case p.shortestAge() > 0:

@@ -198,6 +198,9 @@ const SavedMarks = Reloads
 // CleanBridges is the level from which an MQTT bridge can pass on nothing from an outage.
 const CleanBridges = Reloads
 
+// ImportedBridges is the level from which an MQTT bridge can have queue-qos0 and name-check.
+const ImportedBridges = Upgrades
+
 // The features of level Upgrades.
 const (
 	ShortIsolation = Upgrades // a blamed job runs alone only for its last attempt, and only for a while
