@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,7 +12,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
-	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // The range of a bridge's keep alive, in seconds: Mosquitto's least, and FoxMQ's most.
@@ -23,7 +23,7 @@ func (t *translation) addBridges() {
 	for _, s := range t.bridges {
 		o := s.take("connection")
 		name := strings.Trim(regexp.MustCompile(`[^a-z0-9_]`).ReplaceAllString(strings.ToLower(o.value), "-"), "-_")
-		remote := t.remote(s, name, o.label)
+		remote := t.remote(s, name, o)
 		before := len(all)
 		for i, rules := range t.divide(t.takeRules(s, o), o) {
 			bridge := newPart(name, remote, i)
@@ -47,18 +47,14 @@ func (t *translation) addBridges() {
 
 // remote returns the table [bridge.mqtt]. It copies the files and the password, since a bridge
 // reads only the directory of secrets.
-func (t *translation) remote(s *section, name, label string) table {
-	addresses := cmp.Or(s.take("address", "addresses"), option{label: label})
+func (t *translation) remote(s *section, name string, connection option) table {
+	addresses := cmp.Or(s.take("address", "addresses"), option{label: connection.label})
 	keepAlive := t.number(cmp.Or(s.take("keepalive_interval"), option{value: "60"}))
 	r := table{
 		"keep-alive": fmt.Sprint(min(max(keepAlive, minKeepAlive), maxKeepAlive), "s"),
-		"client-id":  s.take("remote_clientid", "clientid").value,
+		"client-id":  t.takeClientID(s, connection),
 		"username":   s.take("remote_username", "username").value,
 		"alpn":       s.take("bridge_alpn").value,
-		"clean":      t.takeClean(s),
-	}
-	if r["client-id"] == "" {
-		t.note(option{label: label}, "its client ID changes; if the other broker checks it, set remote_clientid")
 	}
 
 	version := s.take("bridge_protocol_version")
@@ -67,15 +63,11 @@ func (t *translation) remote(s *section, name, label string) table {
 	if private := s.take("try_private").value; version.value != "mqttv50" {
 		r["version"], r["bridge-bit"] = "3.1.1", private != "false"
 	}
+	t.addOutages(r, s, version)
 
-	hasAuthorities := slices.ContainsFunc(*s, func(o option) bool {
-		return o.name == "bridge_cafile" || o.name == "bridge_capath"
-	})
 	scheme := "mqtt://"
-	if s.take("bridge_tls_use_os_certs").value == "true" || hasAuthorities {
+	if t.addTLS(r, s, name) {
 		scheme = "mqtts://"
-		t.note(addresses,
-			"the server's certificate needs this host as a subject alternative name; reissue one that has only a common name")
 	}
 
 	urls := t.urls(scheme, addresses)
@@ -88,14 +80,6 @@ func (t *translation) remote(s *section, name, label string) table {
 		t.note(addresses, "the bridge stays with the address that works, and does not return to the first")
 	}
 
-	for _, kind := range []string{"ca", "cert", "key"} {
-		if o := s.take("bridge_" + kind + "file"); o.value != "" {
-			data, err := files.ReadPEM(o.value)
-			t.want(err == nil, o, fmt.Sprint(err))
-			r[kind+"-file"] = t.addFile(filepath.Join(spec.SecretsDir, name+"."+kind+".pem"), data)
-		}
-	}
-
 	// Mosquitto sends no password without a user name.
 	if password := s.take("remote_password", "password").value; password != "" && r["username"] != "" {
 		r["password"] = table{
@@ -104,40 +88,83 @@ func (t *translation) remote(s *section, name, label string) table {
 	}
 
 	if name := takeNotificationTopic(s); name != "" {
-		r["birth"] = table{"topic": name, "payload": "1", "qos": 1, "retain": true}
+		retains := s.peek("bridge_outgoing_retain").value != "false" // Mosquitto's will ignores it
+		r["birth"] = table{"topic": name, "payload": "1", "qos": 1, "retain": retains}
 		r["will"] = table{"topic": name, "payload": "0", "qos": 1, "retain": true}
 	}
 	return present(r)
 }
 
-// takeClean returns the directions in which a bridge passes on nothing from an outage, or "". In
-// Mosquitto, the remote session holds the incoming messages, and the local one the outgoing.
-func (t *translation) takeClean(s *section) string {
-	remote := t.takeLooseSwitch(s, "cleansession")
-	local := cmp.Or(t.takeLooseSwitch(s, "local_cleansession"), remote)
+// takeClientID returns the client ID that the other broker knows. Its rules may depend on it, and it
+// has the waiting messages under it.
+func (t *translation) takeClientID(s *section, connection option) string {
+	if id := s.take("remote_clientid", "clientid").value; id != "" {
+		return id
+	}
+
+	host, err := os.Hostname()
+	if err != nil {
+		t.note(connection, "its client ID changes; if the other broker checks it, set remote_clientid")
+		return ""
+	}
+
+	name, _, _ := strings.Cut(connection.value, " ")
+	id := host + "." + name
+	t.note(connection, fmt.Sprintf("its client ID is %q, as Mosquitto's on this machine; "+
+		"if that ran on another one, or you copy the files to others, change client-id", id))
+	return id
+}
+
+// addOutages adds the keys that say which messages of an outage a bridge passes on. In Mosquitto,
+// the remote session holds the incoming messages, and the local one the outgoing.
+func (t *translation) addOutages(remote table, s *section, version option) {
+	clean := t.takeLooseSwitch(s, "cleansession")
+	cleanIn := clean == "true"
+	cleanOut := cmp.Or(t.takeLooseSwitch(s, "local_cleansession"), clean) == "true"
+
+	// In MQTT 5 a session ends with its connection by default. Only Mosquitto 2.1 can ask for more.
+	expiry := s.peek("bridge_session_expiry_interval").value
+	if version.value == "mqttv50" && !cleanIn && strings.Trim(expiry, "0") == "" {
+		cleanIn = true
+		t.note(version, "as with Mosquitto, the other broker keeps no messages for the bridge during an outage; "+
+			`to have them kept, remove "in" from clean`)
+	}
 
 	switch {
-	case remote == "true" && local == "true":
-		return mqttbridge.CleanBoth
-	case remote == "true":
-		return mqttbridge.CleanIn
-	case local == "true":
-		return mqttbridge.CleanOut
+	case cleanIn && cleanOut:
+		remote["clean"] = mqttbridge.CleanBoth
+	case cleanIn:
+		remote["clean"] = mqttbridge.CleanIn
+	case cleanOut:
+		remote["clean"] = mqttbridge.CleanOut
 	}
-	return ""
+
+	if cleanOut || !t.isGloballyOn("queue_qos0_messages") {
+		remote["queue-qos0"] = false
+	}
+}
+
+// peek returns what take would, but leaves the option in the section.
+func (s *section) peek(name string) option { return new(slices.Clone(*s)).take(name) }
+
+// isGloballyOn reports whether a switch is on that concerns clients as well as bridges.
+func (t *translation) isGloballyOn(name string) bool {
+	return looseSwitch(t.global.peek(name)) == "true"
 }
 
 // takeLooseSwitch returns "true", "false" or "". Earlier releases imported these switches with any
 // value, so an odd one must not stop the import.
 func (t *translation) takeLooseSwitch(s *section, name string) string {
 	o := s.take(name)
-	word := regexp.MustCompile(`\w+`).FindString(strings.ToLower(o.value))
-
-	value := switches[word]
+	value := looseSwitch(o)
 	if value == "" && o.value != "" {
 		t.note(o, "neither true nor false, so FoxMQ does not apply it")
 	}
 	return value
+}
+
+func looseSwitch(o option) string {
+	return switches[regexp.MustCompile(`\w+`).FindString(strings.ToLower(o.value))]
 }
 
 // hostAndPort splits an address. The port follows the last colon.

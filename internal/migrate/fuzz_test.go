@@ -27,7 +27,7 @@ func FuzzMosquitto(f *testing.F) {
 	)
 	f.Add("listener 1 0.0.0.0\nlistener 2 ::\ncertfile c")
 	path := filepath.Join(f.TempDir(), "m.conf")
-	readsFiles := regexp.MustCompile(`include_dir|bridge_\w+file`)
+	readsFiles := regexp.MustCompile(`include_dir|bridge_\w+(file|path)`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if readsFiles.MatchString(text) {
 			return // it could name any file of this machine

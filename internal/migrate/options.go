@@ -38,7 +38,7 @@ var (
 		(persistence|retain_available|allow_zero_length_clientid)=true
 		(use_.*|require_certificate|allow_anonymous)=false protocol=mqtt max(imum)?_qos=2
 		(bridge_)?tls_version=tlsv1.2 tls_keyform=pem start_type=automatic cleansession=false notifications=false
-		bridge_(insecure|require_ocsp)=false bridge_capath=/etc/ssl/certs/?`)
+		bridge_(insecure|require_ocsp)=false`)
 
 	// harmless matches NAME=VALUE where leaving the option out gives nobody access. An unknown
 	// option is not harmless.
@@ -68,9 +68,8 @@ var (
 
 	// consequences say what users will notice of an option NAME=VALUE that has no counterpart.
 	consequences = map[string]string{
-		"bridge_insecure=true": "no counterpart; for a certificate with another name, set server-name in bridges.toml",
-		"persistence=false":    "no counterpart; sessions and retained messages outlast a restart",
-		"tls_version=tlsv1.3":  "no counterpart; FoxMQ also accepts TLS 1.2",
+		"persistence=false":   "no counterpart; sessions and retained messages outlast a restart",
+		"tls_version=tlsv1.3": "no counterpart; FoxMQ also accepts TLS 1.2",
 	}
 
 	loadsPlugin = anyOf(`(auth_|global_)?plugin plugin_load`)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // rule is one direction of a bridge's topic line.
@@ -19,6 +20,9 @@ type rule struct {
 	priority  int // of the rules that match a message, the highest applies
 
 	local, remote string // its filter at each broker
+
+	qos                       int // the topic line's, at most 1
+	localPrefix, remotePrefix string
 }
 
 // takeRules returns the rules of a connection, in the order in which FoxMQ must try them.
@@ -30,15 +34,74 @@ func (t *translation) takeRules(s *section, connection option) (rules []rule) {
 	}
 	t.want(s.take("topic").value != "", connection, "want at least one topic")
 
+	slices.SortStableFunc(rules, func(a, b rule) int { return b.priority - a.priority })
+	if len(rules) <= maxRules {
+		rules = keepHighestQoS(rules)
+	}
+
 	clearsRetain := s.take("bridge_outgoing_retain").value == "false"
+	upgrades := t.isGloballyOn("upgrade_outgoing_qos")
 	for _, r := range rules {
 		if clearsRetain && r.direction == "out" {
 			r.keys["retain"] = false
 		}
+		if upgrades && r.direction == "out" {
+			delete(r.keys, "max-qos")
+			r.keys["qos"] = r.qos
+		}
 	}
-
-	slices.SortStableFunc(rules, func(a, b rule) int { return b.priority - a.priority })
 	return rules
+}
+
+// keepHighestQoS keeps an outgoing rule at QoS 0 from hiding a later one at QoS 1, whose messages an
+// outage would then lose. Mosquitto queues them, and still names them by the earlier line. So the
+// topics that both match get a rule with that name and QoS 1.
+func keepHighestQoS(rules []rule) []rule {
+	for i := 0; i < len(rules); i++ {
+		for j := i + 1; j < len(rules) && rules[i].direction == "out" && rules[i].qos == 0; j++ {
+			weak, strong := rules[i], rules[j]
+			if strong.direction != "out" || strong.qos == 0 || !topic.Overlaps(weak.local, strong.local) {
+				continue
+			}
+			pattern, hasPrefix := strings.CutPrefix(commonFilter(weak.local, strong.local), weak.localPrefix)
+			if !hasPrefix {
+				continue
+			}
+
+			both := outRule(strong.line, pattern, weak.localPrefix, weak.remotePrefix, 1)
+			switch {
+			case both.local == weak.local:
+				rules[i] = both
+			case both.local == strong.local:
+				rules = slices.Insert(slices.Delete(rules, j, j+1), i, both)
+				i++
+			case fitOneBridge(append(slices.Clip(rules), both)):
+				rules = slices.Insert(rules, i, both)
+				i++
+				j++
+			}
+		}
+	}
+	return rules
+}
+
+// commonFilter returns the filter for the topics that two overlapping filters both match.
+func commonFilter(a, b string) string {
+	first, second := strings.Split(a, "/"), strings.Split(b, "/")
+	var common []string
+	for i := range min(len(first), len(second)) {
+		switch {
+		case first[i] == "#":
+			return strings.Join(append(common, second[i:]...), "/")
+		case second[i] == "#":
+			return strings.Join(append(common, first[i:]...), "/")
+		case first[i] == "+":
+			common = append(common, second[i])
+		default:
+			common = append(common, first[i])
+		}
+	}
+	return strings.Join(common, "/")
 }
 
 // topicLine matches PATTERN [DIRECTION [QOS [LOCAL_PREFIX [REMOTE_PREFIX]]]]. Braces would be taken
@@ -65,6 +128,20 @@ func (t *translation) parseTopic(o option) (rules []rule) {
 		t.note(o, fmt.Sprintf("as in Mosquitto, %s counts as QoS 0, and the local prefix is %q", m[5], local))
 	}
 
+	if way != "in" {
+		rules = append(rules, outRule(o, pattern, local, remote, qos))
+	}
+	if way != "out" {
+		in := outRule(o, pattern, local, remote, qos)
+		in.direction = "in"
+		in.keys = table{"from": remote + pattern, "to": local + template(remote, pattern), "max-qos": qos}
+		rules = append(rules, in)
+	}
+	return rules
+}
+
+// outRule returns the outgoing rule for a pattern and its local and remote prefix.
+func outRule(line option, pattern, local, remote string, qos int) rule {
 	// Mosquitto renames a message by the first matching line that has a prefix. Of the other lines,
 	// one at QoS 0 does not weaken one at QoS 1.
 	priority := qos
@@ -72,15 +149,17 @@ func (t *translation) parseTopic(o option) (rules []rule) {
 		priority = 2
 	}
 
-	if way != "in" {
-		keys := table{"filter": local + pattern, "to": remote + template(local, pattern), "max-qos": qos}
-		rules = append(rules, rule{o, "out", keys, priority, local + pattern, remote + pattern})
+	return rule{
+		line:         line,
+		direction:    "out",
+		keys:         table{"filter": local + pattern, "to": remote + template(local, pattern), "max-qos": qos},
+		priority:     priority,
+		local:        local + pattern,
+		remote:       remote + pattern,
+		qos:          qos,
+		localPrefix:  local,
+		remotePrefix: remote,
 	}
-	if way != "out" {
-		keys := table{"from": remote + pattern, "to": local + template(remote, pattern), "max-qos": qos}
-		rules = append(rules, rule{o, "in", keys, priority, local + pattern, remote + pattern})
-	}
-	return rules
 }
 
 // addRules adds to a bridge the rules that FoxMQ accepts after the earlier bridges. It returns the
