@@ -81,7 +81,7 @@ func (t *translation) joinAuthorities(file, dir option, trustsSystem bool) (text
 	}
 
 	if dir.value != "" || trustsSystem {
-		t.note(cmp.Or(dir, file), "the trusted authorities are copied into ca-file, which does not follow later changes")
+		t.note(cmp.Or(dir, file), "the authorities are copied into ca-file, which does not follow later changes")
 	}
 	return text
 }
