@@ -170,9 +170,16 @@ func wasUsed(aside string) bool {
 	return hasData && !exists(filepath.Join(aside, nameUnused))
 }
 
-// listAside returns the directories that were set aside beside a data directory, and then those
+// ShowsUse reports whether a node has created events in a data directory, or in one that it has set
+// aside. The events themselves may be gone.
+func ShowsUse(dir string) bool {
+	isUsed := exists(filepath.Join(dir, nameVersion)) && !exists(filepath.Join(dir, nameUnused))
+	return isUsed || lastUsed(ListAside(dir)) != ""
+}
+
+// ListAside returns the directories that were set aside beside a data directory, and then those
 // within it.
-func listAside(dir string) []string {
+func ListAside(dir string) []string {
 	beside, _ := withPrefix(dir + "." + asideMark) // none if the parent is unreadable
 	within, _ := withPrefix(filepath.Join(dir, asideMark))
 	return append(beside, within...)

@@ -129,7 +129,7 @@ func TestSetAsideWithARelativePath(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if all := listAside(dir); len(all) != maxAside {
+			if all := ListAside(dir); len(all) != maxAside {
 				t.Errorf("set aside: %q", all)
 			}
 		})

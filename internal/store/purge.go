@@ -123,7 +123,7 @@ func (s *state) isFree(tx *bbolt.Tx, id int) (free bool, err error) {
 // Aside returns the directories with data that were set aside for an operator. Purge leaves them,
 // since they may have the only copy of acknowledged messages.
 func (s *Store) Aside() []string {
-	found := listAside(s.cfg.Dir)
+	found := ListAside(s.cfg.Dir)
 	if corrupt := s.path(nameLog, asideDir); exists(corrupt) {
 		found = append(found, corrupt)
 	}

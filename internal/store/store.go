@@ -177,7 +177,7 @@ func (s *Store) open() (err error) {
 		return err
 	}
 	if s.Empty() {
-		s.recovered.Lost = lastUsed(listAside(dir))
+		s.recovered.Lost = lastUsed(ListAside(dir))
 	}
 	s.recovered.Copied = s.copied()
 

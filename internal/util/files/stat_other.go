@@ -20,5 +20,5 @@ func unlinked(fs.FileInfo) bool { return false }
 
 // SameDevice reports whether two existing paths are on one volume.
 func SameDevice(a, b string) bool {
-	return filepath.VolumeName(realPath(a)) == filepath.VolumeName(realPath(b))
+	return filepath.VolumeName(RealPath(a)) == filepath.VolumeName(RealPath(b))
 }

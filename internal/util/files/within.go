@@ -4,12 +4,12 @@ import "path/filepath"
 
 // Within reports whether path is dir or lies below it, after following links. Neither need exist.
 func Within(path, dir string) bool {
-	relative, err := filepath.Rel(realPath(dir), realPath(path))
+	relative, err := filepath.Rel(RealPath(dir), RealPath(path))
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// realPath returns the absolute path, with the links resolved in the part of it that exists.
-func realPath(path string) string {
+// RealPath returns the absolute path, with the links resolved in the part of it that exists.
+func RealPath(path string) string {
 	if absolute, err := filepath.Abs(path); err == nil {
 		path = absolute
 	}
@@ -21,5 +21,5 @@ func realPath(path string) string {
 	if parent == path {
 		return path
 	}
-	return filepath.Join(realPath(parent), filepath.Base(path))
+	return filepath.Join(RealPath(parent), filepath.Base(path))
 }
