@@ -126,7 +126,14 @@ var random = []struct {
 	{regexp.MustCompile(`=[0-9a-f]{16}([0-9a-f]{48})?\b`), "=<hash>"},
 }
 
+// historyPath matches the absolute path of a history file.
+var historyPath = regexp.MustCompile(` /\S+/(\w+)/history_[0-9a-f]{16}\.toml`)
+
 func (s *scriptShell) mask(out string) string {
+	if dir, err := os.Getwd(); err == nil {
+		out = strings.ReplaceAll(out, "rm -r "+dir, "rm -r <here>")
+		out = historyPath.ReplaceAllString(out, " <here>/$1/history_<key>.toml")
+	}
 	for name, addr := range s.nodes {
 		out = strings.ReplaceAll(out, addr, "@"+name)
 	}

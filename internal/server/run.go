@@ -7,8 +7,11 @@ import (
 	"net"
 	"os"
 
+	"go.uber.org/zap"
+
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/platform"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Run runs the node until ctx ends, and returns nil after a clean stop. Call it only once.
@@ -46,6 +49,7 @@ func (s *Server) runInstances(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	s.noteGitFailure(id.KeepOutOfGit())
 	c.warnOfKeyFile(id)
 	c.Settings.Start(c.facts(ctx, id, s.asked))
 
@@ -54,7 +58,12 @@ func (s *Server) runInstances(ctx context.Context) (err error) {
 	}
 
 	for {
+		hadCertificate := files.Exists(id.CertificateFile())
 		i, err := s.open(id, platform.From(ctx))
+		if !hadCertificate && files.Exists(id.CertificateFile()) {
+			s.noteGitFailure(id.IgnoreMade(id.CertificateFile()))
+		}
+
 		if err == nil {
 			s.pinPorts(i)
 			s.setInstance(i)
@@ -72,6 +81,14 @@ func (s *Server) runInstances(ctx context.Context) (err error) {
 		if !again {
 			return err
 		}
+	}
+}
+
+// noteGitFailure logs why the node could not keep its files out of git. That is usual in a directory that
+// is mounted read-only.
+func (s *Server) noteGitFailure(err error) {
+	if err != nil {
+		s.log.Debug("cannot write "+identity.GitIgnoreFile, zap.Error(err))
 	}
 }
 

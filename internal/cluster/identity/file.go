@@ -2,6 +2,8 @@ package identity
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/ecdsa"
 	"encoding/base64"
 	"fmt"
 	"os"
@@ -123,8 +125,10 @@ func (u *usageFile) encode() []byte {
 }
 
 // HistoryFile returns the path of the file that records that the node's key has signed events.
-func (id *Identity) HistoryFile() string {
-	return filepath.Join(id.KeyDir, "history_"+addressbook.Fingerprint(&id.Key.PublicKey)+".toml")
+func (id *Identity) HistoryFile() string { return historyFile(id.KeyDir, &id.Key.PublicKey) }
+
+func historyFile(dir string, key *ecdsa.PublicKey) string {
+	return filepath.Join(dir, "history_"+addressbook.Fingerprint(key)+".toml")
 }
 
 // Remember creates the key's history file (see usageFile) unless it exists. Call it before the node
@@ -149,10 +153,15 @@ func (id *Identity) Past() string {
 	if id.Book() == nil || !files.Exists(path) {
 		return ""
 	}
+	return cmp.Or(recordedDir(path), "another directory")
+}
+
+// recordedDir returns the data directory that a history file names, or "" if the file is unreadable.
+func recordedDir(path string) string {
 	var h usageFile
 	data, err := files.SettingsLimit.ReadBytes(path)
-	if err != nil || tomlfile.Decode(path, data, &h) != nil || h.DataDir == "" {
-		return "another directory"
+	if err != nil || tomlfile.Decode(path, data, &h) != nil {
+		return ""
 	}
 	return h.DataDir
 }

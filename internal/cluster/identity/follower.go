@@ -31,13 +31,15 @@ func (c *Config) follows() bool {
 func loadFollower(cfg *Config) (*Identity, error) {
 	dir := cfg.followerDir()
 	id := &Identity{
-		Follower:  true,
-		DataDir:   cfg.nodeDataDir(0),
-		KeyDir:    dir,
-		token:     cfg.Join,
-		tokenFile: cfg.JoinFile,
-		file:      files.Watch(filepath.Join(dir, config.AddressBookFile)),
-		watcher:   files.NewWatcher(),
+		Follower:       true,
+		DataDir:        cfg.nodeDataDir(0),
+		KeyDir:         dir,
+		dir:            cfg.Dir,
+		hasDefaultData: cfg.DataDir == "",
+		token:          cfg.Join,
+		tokenFile:      cfg.JoinFile,
+		file:           files.Watch(filepath.Join(dir, config.AddressBookFile)),
+		watcher:        files.NewWatcher(),
 	}
 	_, _ = id.file.Poll() // detect changes from now on
 

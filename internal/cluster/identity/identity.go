@@ -50,6 +50,8 @@ type Identity struct {
 	mu    sync.Mutex
 	chain chain // guarded by mu
 
+	dir              string // Config.Dir
+	hasDefaultData   bool   // Config.DataDir is not set
 	token, tokenFile string // Config.Join and Config.JoinFile
 
 	writing sync.Mutex                       // held while the node changes its address book
@@ -68,7 +70,13 @@ func Load(cfg *Config) (*Identity, error) {
 	}
 
 	path := cfg.file(config.AddressBookFile)
-	id := &Identity{file: files.Watch(path), watcher: files.NewWatcher(), KeyDir: cfg.Dir}
+	id := &Identity{
+		KeyDir:         cfg.Dir,
+		dir:            cfg.Dir,
+		hasDefaultData: cfg.DataDir == "",
+		file:           files.Watch(path),
+		watcher:        files.NewWatcher(),
+	}
 	_, _ = id.file.Poll() // detect changes from now on
 	if !files.Exists(path) {
 		return id, id.loadAlone(cfg)

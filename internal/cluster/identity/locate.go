@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/booklist"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // locate finds the node's data directory, and reads the founding book (the address book with which
@@ -25,7 +26,7 @@ func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	founding := present.Origin()
 	for _, f := range found {
 		if f.err != nil {
-			return f.err
+			return id.offerFreshStart(f.err, found, present)
 		}
 		founding = f.founding
 	}
@@ -45,7 +46,8 @@ func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 type finding struct {
 	dir string
 	owner
-	err error
+	err     error
+	foreign bool // err says that the data does not fit the address book
 }
 
 // belongsTo reports whether the directory belongs to the member with the key, or to the member that
@@ -64,8 +66,10 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 		if o.empty {
 			continue
 		}
+		foreign := false
 		if err == nil {
 			err = o.belongs(dir, cfg.file(config.AddressBookFile), present)
+			foreign = hint.Of(err) != ""
 		}
 
 		// The directory has no identity file, so take the number from the address book or the
@@ -76,7 +80,7 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 				o.node, _ = numberOf(filepath.Base(dir))
 			}
 		}
-		found = append(found, finding{dir, o, err})
+		found = append(found, finding{dir, o, err, foreign})
 	}
 	return found
 }

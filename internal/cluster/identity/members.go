@@ -156,6 +156,9 @@ func (id *Identity) writeBook(l *membership.List) error {
 	if err := addressbook.Write(filepath.Dir(path), book, keys, true); err != nil {
 		return err
 	}
+	if len(keys) > 0 {
+		_ = id.IgnoreMade(id.keyFile) // the node does not depend on git
+	}
 	id.present.Store(book)
 	return nil
 }

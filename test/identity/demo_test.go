@@ -1,0 +1,113 @@
+package identity
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+)
+
+// newDemo returns a site whose nodes share a configuration directory.
+func newDemo(t *testing.T, nodes int) *site {
+	t.Helper()
+	s := &site{t: t}
+	dir := t.TempDir()
+	for range nodes {
+		m := &machine{cluster.NewNode(t, dir, cluster.Program{}), t, dir, kit.FreeAddr(t, "udp")}
+		s.machines = append(s.machines, m)
+	}
+	s.makeBook()
+	return s
+}
+
+// makeBook gives a demo a new address book and new keys.
+func (s *site) makeBook() {
+	s.t.Helper()
+	var addrs []string
+	for _, m := range s.machines {
+		addrs = append(addrs, m.cluster)
+	}
+	book, keys, err := addressbook.Generate(addrs)
+	kit.Must(s.t, err)
+	kit.Must(s.t, addressbook.Write(s.machines[0].dir, book, keys, true))
+}
+
+func (s *site) startDemo(flags ...string) {
+	for i, m := range s.machines {
+		m.start(append([]string{"--secret-key-file", m.path(fmt.Sprintf("key_%d.pem", i))}, flags...)...)
+	}
+}
+
+// runDemo starts the nodes, and stops them once they are ready.
+func (s *site) runDemo(flags ...string) {
+	s.t.Helper()
+	s.startDemo(flags...)
+	for _, m := range s.machines {
+		m.WaitReady()
+	}
+	s.stop()
+}
+
+// paste runs the command in a text, and returns its output.
+func paste(t *testing.T, pattern, text string) string {
+	t.Helper()
+	command := regexp.MustCompile(pattern).FindString(text)
+	if command == "" {
+		t.Fatalf("there is no command in: %s", text)
+	}
+
+	sh := exec.Command("sh", "-c", command)
+	sh.Dir = t.TempDir()
+	path := filepath.Dir(cluster.Binary(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
+	sh.Env = append(os.Environ(), "PATH="+path)
+	out, err := sh.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v, %s", command, err, out)
+	}
+	return string(out)
+}
+
+func TestGitSeesNothingThatNodesWrite(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil || testing.Short() {
+		t.Skip("needs git")
+	}
+
+	s := newDemo(t, 2)
+	m := s.machines[0]
+	s.runDemo()
+	s.runDemo("--mqtts", "--mqtts-addr", "127.0.0.1:0")
+	if _, err := os.Stat(m.path("key_1.crt")); err != nil {
+		t.Fatal(err)
+	}
+	kit.Must(t, os.WriteFile(m.path("key_2.crt"), []byte("the operator's"), 0o600))
+
+	git := exec.Command("sh", "-c", "git init -q && git ls-files --others --exclude-per-directory=.gitignore")
+	git.Dir = m.dir
+	git.Env = []string{"PATH=" + os.Getenv("PATH")} // a hook that runs the tests names its own repository
+	out, err := git.Output()
+	kit.Must(t, err)
+	const want = ".gitignore address-book.toml key_0.pem key_1.pem key_2.crt"
+	if got := strings.Join(strings.Fields(string(out)), " "); got != want {
+		t.Errorf("git sees %s, want %s", got, want)
+	}
+}
+
+func TestADemoStartsAfreshWithANewBook(t *testing.T) {
+	s := newDemo(t, 2)
+	s.runDemo()
+
+	s.makeBook()
+	s.startDemo()
+	for _, m := range s.machines {
+		m.WaitEnd()
+	}
+	paste(t, `rm -r .*`, s.machines[1].Said())
+	s.runDemo()
+}
