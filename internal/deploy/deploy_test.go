@@ -521,3 +521,15 @@ func TestTheLockEndsWithASilentRun(t *testing.T) {
 		w.succeeds(Config{})
 	})
 }
+
+func TestAGitIgnoreFileStaysOnItsHost(t *testing.T) {
+	inCluster(t, four, func(w *world) {
+		w.spread(".gitignore", "delivered by an earlier release")
+		w.succeeds(Config{})
+
+		w.hosts["a"].write(".gitignore", "made by the node")
+		w.spread(".gitignore", "")
+		w.succeeds(Config{})
+		w.hosts["a"].has(".gitignore", "made by the node")
+	})
+}

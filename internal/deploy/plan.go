@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/setup"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -84,6 +85,10 @@ func (h *host) planFiles(authority *x509.Certificate) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(h.files.Delivered)) {
+		if name == identity.GitIgnoreFile {
+			continue // an earlier release has delivered it
+		}
+
 		// An earlier site with the same authority may have delivered the files that this one leaves to the host.
 		isOurs := !h.Existing || len(h.Earlier[name]) > 0
 		if c.Wanted[name] == "" && h.has(name) && isOurs && !slices.Contains(h.Unsent, name) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
@@ -67,9 +68,10 @@ func (s *site) require(common map[string][]byte, name, first string) error {
 	return nil
 }
 
-// isLeftover reports whether an editor or a file manager has made a file for itself.
+// isLeftover reports whether a file is one that an editor or a file manager has made for itself, or a
+// node for git.
 func isLeftover(name string) bool {
-	return matchesAny(path.Base(name), "*~", ".*.sw?", ".#*", "#*#", ".DS_Store", "._*")
+	return name == identity.GitIgnoreFile || matchesAny(path.Base(name), "*~", ".*.sw?", ".#*", "#*#", ".DS_Store", "._*")
 }
 
 func isKeyFile(name string) bool { return matchesAny(name, "key_*.pem") }

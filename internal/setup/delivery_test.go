@@ -1,8 +1,10 @@
 package setup
 
 import (
+	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -100,5 +102,22 @@ func TestARenamedHostKeepsItsEarlierFiles(t *testing.T) {
 	f.run(Request{Rename: []string{"b=g"}})
 	if g := f.prepare(true).Hosts[1]; !slices.Contains(g.Earlier["trust.toml"], copied) {
 		t.Errorf("%s has had %q, but not %s", g.Name, g.Earlier["trust.toml"], copied)
+	}
+}
+
+func TestGitIgnoreFilesAreOverlooked(t *testing.T) {
+	f := foundedSite(t)
+	f.write("common/.gitignore", "/data/\n")
+	f.write("hosts/a/.gitignore", "/data/\n")
+
+	report, err := Run(t.Context(), f.Config, &Request{})
+	f.must(err)
+	if said := fmt.Sprintf("%+v", report); strings.Contains(said, ".gitignore") {
+		t.Errorf("setup says %s", said)
+	}
+	for _, d := range f.prepare(false).Hosts {
+		if d.Files[".gitignore"] != nil {
+			t.Errorf("%s gets the file", d.Name)
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -161,7 +162,7 @@ func isFresh(dir string) (bool, error) {
 			if !files.Exists(filepath.Join(dir, authorityFile)) {
 				foreign = name
 			}
-		case authorityFile, commonDir, lockFile, scratchDir, ".git", ".DS_Store", "lost+found":
+		case authorityFile, commonDir, lockFile, scratchDir, ".git", identity.GitIgnoreFile, ".DS_Store", "lost+found":
 		default:
 			if !isTemporary(name, journalFile) {
 				foreign = name

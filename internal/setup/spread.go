@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
 )
 
@@ -56,7 +57,8 @@ func (s *site) spread(common map[string][]byte) {
 		}
 
 		delete(s.record.Written, name)
-		if s.draft.digest(name) == stale[name] {
+		isForGit := name == h.file(identity.GitIgnoreFile) // an earlier release copied it, and it may hide secrets
+		if s.draft.digest(name) == stale[name] && !isForGit {
 			s.draft.remove(name)
 			h.changed = true
 			h.dropped = append(h.dropped, strings.TrimPrefix(name, h.dir()+"/"))
@@ -101,7 +103,7 @@ func (s *site) listOwnFiles() error {
 		known[h.Name] = true
 		for _, name := range s.draft.list(h.dir()) {
 			inSite := h.file(name)
-			if _, planned := s.draft.planned[inSite]; planned {
+			if _, planned := s.draft.planned[inSite]; planned || name == identity.GitIgnoreFile {
 				continue
 			}
 
