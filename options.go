@@ -42,6 +42,10 @@ type Options struct {
 	// Logger receives the node's log. If it is nil, the node logs nothing.
 	Logger *slog.Logger
 
+	// Listeners are opened in addition to those that the settings below define. Load and foxmq run
+	// read them from the tables [[listener]] of foxmq.toml.
+	Listeners []Listener `tables:"listener"`
+
 	// The PEM file with this node's private key. Default: the only key_*.pem in the configuration
 	// directory or, if there are several, the only one whose key is in the address book.
 	SecretKeyFile string `flag:"secret-key-file" short:"f" group:"Node" is:"file" like:"foxmq.d/key_0.pem" help:"PEM file with this node's P-256 key (default: the only key_N.pem in CONFIG_DIR)"`
@@ -105,6 +109,10 @@ type Options struct {
 	// A Unix socket for MQTT clients on this machine. Only the user and the group that the node
 	// runs as can use it. Default: none.
 	UnixSocket string `flag:"unix-socket" group:"Listeners" is:"path" like:"/run/foxmq/mqtt.sock" help:"path of a Unix socket for MQTT clients"`
+
+	// Bind the addresses above as those of [[listener]] tables: 0.0.0.0 means only IPv4, [::] only
+	// IPv6, and a name all its addresses. Default: the first two mean both, and a name one address.
+	ExactAddresses bool `flag:"exact-addresses" group:"Listeners" help:"MQTT listeners bind 0.0.0.0 only for IPv4, [::] only for IPv6, and a name on all its addresses"`
 
 	// The origins (web sites) whose scripts may connect over WebSocket, separated by commas.
 	// Default: all. A client that sends no origin is always accepted. Paho for Python sends one, made
@@ -411,6 +419,10 @@ func (o *Options) resolve() error {
 		return err
 	}
 	if _, err := capacity.ParseLimits(o.Limits); err != nil {
+		return err
+	}
+
+	if err := o.checkListeners(); err != nil {
 		return err
 	}
 

@@ -49,7 +49,13 @@ func logWarnings(log *zap.Logger, errs []error) {
 }
 
 func (o *Options) configuration(id *identity.Identity) config.Node {
-	return config.Node{Settings: o, Dir: o.Dir, SettingsFile: o.SourcesFile, Follower: id != nil && id.Follower}
+	return config.Node{
+		Settings:     o,
+		Dir:          o.Dir,
+		SettingsFile: o.SourcesFile,
+		Follower:     id != nil && id.Follower,
+		InUse:        o.settingsOfListeners(),
+	}
 }
 
 // findings collects errors with hints.
@@ -85,7 +91,8 @@ func (o *Options) idleValues(id *identity.Identity) (f findings) {
 		"name the proxies' networks in trusted-proxies")
 
 	ownAdminCertificate := o.AdminTLS && o.AdminTLSCertFile != "" && o.AdminAddr != ""
-	f.addIf(ownAdminCertificate && o.TLSCertFile != "" && !o.MQTTS && !o.SecureWebSockets && !o.QUIC,
+	servesMQTT := o.MQTTS || o.SecureWebSockets || o.QUIC || o.settingsOfListeners() != nil
+	f.addIf(ownAdminCertificate && o.TLSCertFile != "" && !servesMQTT,
 		"this node ignores --tls-cert-file: only the admin listener has TLS, with admin-tls-cert-file",
 		"set --mqtts, --secure-websockets or --quic, or remove --tls-cert-file and --tls-key-file")
 

@@ -109,7 +109,7 @@ func (o *Options) levelDelay() time.Duration {
 func (o *Options) loginConfig() login.Config {
 	return login.Config{
 		RequirePermissions: o.RequirePermissions,
-		CertifiesUsers:     o.TLSUsernameFromCert && (o.MQTTS || o.QUIC),
+		CertifiesUsers:     o.CertifiesUsers(),
 		RefusesUnlisted:    o.UnlistedNames == "refuse",
 		AllowAnonymous:     o.AllowAnonymousLogin,
 		Silent:             o.SilentConnectErrors,
@@ -161,6 +161,8 @@ func (o *Options) listenerConfig(log *zap.Logger) listener.Config {
 		Log:                  log,
 		MQTTAddr:             o.MQTTAddr,
 		UnixSocket:           o.UnixSocket,
+		ExactAddresses:       o.ExactAddresses,
+		Tables:               o.listenerSpecs(),
 		MQTTS:                o.MQTTS,
 		MQTTSAddr:            o.MQTTSAddr,
 		QUIC:                 o.QUIC,

@@ -104,8 +104,8 @@ func (s *Server) Ready(ctx context.Context) error { return s.inner.Ready(ctx) }
 // stops. An invalid file is logged and ignored. Without Reload, changes apply a little later.
 func (s *Server) Reload() { s.inner.Reload() }
 
-// Addr returns the address of a listener: "mqtt", "mqtts", "ws", "wss", "quic", "unix" or
-// "admin". It returns nil if that listener is off, or the node does not listen yet; Listening
+// Addr returns the address of a listener: "mqtt", "mqtts", "ws", "wss", "quic", "unix", "admin", or
+// a Listener.Name. It returns nil if that listener is off, or the node does not listen yet; Listening
 // waits for that.
 func (s *Server) Addr(listener string) net.Addr { return s.inner.Addr(listener) }
 

@@ -55,6 +55,9 @@ func (v View) Port() uint16 {
 	return at.Port()
 }
 
+// Listener returns the name of the client's listener, or "" if an embedding program has handed it over.
+func (v View) Listener() string { return v.c.listener.name }
+
 // Version returns the client's version of MQTT.
 func (v View) Version() mqtt.Version { return v.c.version }
 

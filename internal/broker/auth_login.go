@@ -73,7 +73,7 @@ var errBarred = cause.Barred.Err("denied by an access rule in users.toml, or by 
 // isBarred reports whether Logins.Access keeps the client out as this user, or as the one that it
 // claimed to be.
 func (c *client) isBarred(user string) bool {
-	denied, trusted := c.broker.config.Logins.Access(c.conn, user, c.id, c.address)
+	denied, trusted := c.broker.config.Logins.Access(c.conn, user, c.id, c.origin())
 	needsTrust := c.handshake.trusted && (user != "" || !c.broker.config.Logins.AllowsAnonymous())
 	claimed := c.handshake.claimed
 	return c.program == nil &&
@@ -96,6 +96,7 @@ type Attempt struct {
 	ClientInfo        // ClientInfo.User is the name in the client's certificate, or else the one in CONNECT
 	Certified  bool   // User comes from a client certificate
 	Password   []byte // read-only
+	Listener   string // the name of the client's listener; may be ""
 
 	// Patience is how long one wait of Logins.Authenticate, or a step of SCRAM, may take.
 	Patience time.Duration
@@ -109,6 +110,11 @@ type Attempt struct {
 	Data   []byte // the client's latest Authentication Data
 	Reply  []byte // set by the method: the Authentication Data of the answer
 	State  any    // the method's own
+}
+
+// Origin returns where the client has come from.
+func (a *Attempt) Origin() users.Origin {
+	return users.Origin{Address: a.Address, Listener: a.Listener}
 }
 
 // Grant describes what a client may do after its login. It applies until the connection ends, or
@@ -171,6 +177,7 @@ func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 		},
 		Certified: proven != "",
 		Password:  p.Password,
+		Listener:  c.listener.name,
 		Patience:  loginTimeouts * c.broker.config.ConnectTimeout,
 	}
 }

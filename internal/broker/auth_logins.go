@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/netip"
 
 	"github.com/foxmq/foxmq/internal/broker/wills"
 	"github.com/foxmq/foxmq/internal/replica/effect"
@@ -23,7 +22,7 @@ type Logins interface {
 	// Login or an Account.
 	SCRAM(ctx context.Context, a *Attempt) (*Grant, error)
 	// Access reports whether a client is refused whatever its credentials, or needs no password.
-	Access(conn net.Conn, user, clientID string, from netip.Addr) (denied, trusted bool)
+	Access(conn net.Conn, user, clientID string, from users.Origin) (denied, trusted bool)
 
 	// Permissions returns the rights of the clients whose Grant has none.
 	Permissions() Authorizer

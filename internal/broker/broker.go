@@ -110,6 +110,7 @@ func New(config Config) (*Broker, error) {
 			large: map[*command.Message]*sharedBody{},
 		},
 		conns: connTable{
+			listeners: map[string]*listenerUse{},
 			open:      map[*client]struct{}{},
 			newest:    map[string]*client{},
 			unordered: map[string]unorderedConns{},
@@ -197,11 +198,14 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 // accept serves a listener's connections until it is closed. After an error that may be temporary,
 // such as too many open files, it tries again.
 func (b *Broker) accept(ctx context.Context, l *markedListener) error {
+	named, _ := l.Listener.(Listener)
+	use := b.conns.useOf(named)
+
 	for {
 		conn, err := l.Accept()
 		switch {
 		case err == nil:
-			b.handle(conn, l.take())
+			b.handle(conn, use, l.take())
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, net.ErrClosed):
@@ -215,12 +219,15 @@ func (b *Broker) accept(ctx context.Context, l *markedListener) error {
 
 // Handle serves one connection in the background; Run waits for its end. If the broker is full or
 // stopping, or the address is banned, it closes the connection at once.
-func (b *Broker) Handle(conn net.Conn) { b.handle(conn, b.markNow()) }
+func (b *Broker) Handle(conn net.Conn) { b.HandleFrom(nil, conn) }
+
+// HandleFrom is Handle for a connection that counts as one of a listener, which may be nil.
+func (b *Broker) HandleFrom(l Listener, conn net.Conn) { b.handle(conn, b.conns.useOf(l), b.markNow()) }
 
 // handle serves a connection that has begun after the mark.
-func (b *Broker) handle(conn net.Conn, after mark) {
+func (b *Broker) handle(conn net.Conn, listener *listenerUse, after mark) {
 	b.mosquitto.countSocket()
-	c := newClient(b, conn)
+	c := newClient(b, conn, listener)
 	c.handshake.mark = after
 	c.handshake.date(conn)
 	if b.caughtUp() && b.bans.Matches("", "", c.address) {

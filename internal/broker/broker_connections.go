@@ -18,6 +18,8 @@ type connTable struct {
 	open   map[*client]struct{} // guarded by mu
 	newest map[string]*client   // the latest connection of each client id; guarded by mu
 
+	listeners map[string]*listenerUse // by name; guarded by mu
+
 	// Connections that may be closed to make room, each with the earliest time; guarded by mu.
 	evictable map[*client]int64
 
@@ -41,20 +43,25 @@ type unorderedConns struct {
 func (b *Broker) enter(c *client) (refusal *cause.Cause) {
 	b.conns.mu.Lock()
 	defer b.conns.mu.Unlock()
-	if b.conns.stopping || len(b.conns.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne() {
-		b.counters.RefusedConnections.Add(1)
-		if b.conns.stopping {
-			return cause.Stopping
-		}
-		return cause.NodeFull
-	}
-	if c.lacksMemoryToOpen() && !b.evictOne() {
-		b.counters.RefusedConnections.Add(1)
+
+	switch {
+	case b.conns.stopping:
+		refusal = cause.Stopping
+	case c.listener.isFull() && !b.evictOne(c.listener):
+		refusal = cause.ListenerFull
+	case len(b.conns.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne(nil):
+		refusal = cause.NodeFull
+	case c.lacksMemoryToOpen() && !b.evictOne(nil):
 		c.recordMemoryRefusal()
-		return cause.Memory
+		refusal = cause.Memory
+	}
+	if refusal != nil {
+		b.counters.RefusedConnections.Add(1)
+		return refusal
 	}
 
 	b.conns.open[c] = struct{}{}
+	c.listener.open++
 	if c.program == nil {
 		b.conns.evictable[c] = c.since + int64(evictAfter)
 	}
@@ -65,14 +72,22 @@ func (b *Broker) enter(c *client) (refusal *cause.Cause) {
 
 func (b *Broker) leave(c *client) {
 	b.conns.mu.Lock()
-	delete(b.conns.open, c)
-	delete(b.conns.evictable, c)
+	b.conns.remove(c)
 	if b.conns.newest[c.id] == c {
 		delete(b.conns.newest, c.id)
 	}
 	b.conns.mu.Unlock()
 	b.counters.Connections.Add(-1)
 	b.clients.Done()
+}
+
+// remove stops counting a connection against the limits. The caller holds mu.
+func (t *connTable) remove(c *client) {
+	if _, open := t.open[c]; open {
+		c.listener.open--
+	}
+	delete(t.open, c)
+	delete(t.evictable, c)
 }
 
 // closeAll refuses new connections and sends all clients away. It ends Broker.quit when they have
@@ -204,17 +219,21 @@ func (t *connTable) unmarkEvictable(c *client) {
 	delete(t.evictable, c)
 }
 
-// evictOne closes one evictable connection, and reports whether there was one. The caller
-// holds conns.mu.
-func (b *Broker) evictOne() bool {
+// evictOne closes one evictable connection, and reports whether there was one. It takes one of the
+// given listener, unless that is nil. The caller holds conns.mu.
+func (b *Broker) evictOne(of *listenerUse) bool {
+	why := cause.NodeFull
+	if of != nil {
+		why = cause.ListenerFull
+	}
+
 	now, tried := b.elapsed(), 0
 	for c, from := range b.conns.evictable {
-		if from <= now {
-			delete(b.conns.evictable, c)
-			delete(b.conns.open, c)
+		if from <= now && (of == nil || c.listener == of) {
+			b.conns.remove(c)
 			b.clients.Go(func() { // closing a TLS connection may block
 				if c.outbox.isConnecting() {
-					c.recordUnnamed(cause.NodeFull)
+					c.recordUnnamed(why)
 				}
 				b.arrivals.Leave(&c.source)
 				c.conn.Close()

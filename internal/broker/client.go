@@ -34,6 +34,7 @@ type client struct {
 	broker        *Broker
 	conn          net.Conn
 	address       netip.Addr      // remote IP address; zero if there is none
+	listener      *listenerUse    // has accepted the connection
 	number        uint64          // identifies the connection in commands
 	ctx           context.Context // ends when the connection begins to close
 	cancel        context.CancelFunc
@@ -102,11 +103,12 @@ type client struct {
 	routes  routes // owned by the goroutine that applies ordered commands
 }
 
-func newClient(b *Broker, conn net.Conn) *client {
+func newClient(b *Broker, conn net.Conn, listener *listenerUse) *client {
 	c := &client{
 		broker:        b,
 		conn:          conn,
 		address:       iplimit.Address(conn),
+		listener:      listener,
 		number:        b.numbers.Add(1),
 		since:         b.elapsed(),
 		initialLimits: &b.limits.Load().ConnectionLimits,

@@ -112,7 +112,7 @@ func newIdleClient(t *testing.T) *client {
 	config := Config{Logins: idleLogins{}}.withDefaults()
 	b := &Broker{config: config.Fixed, stopwatch: clock.NewStopwatch(), turns: fair.NewTurns(1, 1)}
 	b.SetLimits(config.Limits)
-	c := newClient(b, theirs)
+	c := newClient(b, theirs, &listenerUse{})
 	c.id = "victim"
 	return c
 }

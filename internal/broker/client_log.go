@@ -100,12 +100,21 @@ func (c *client) logTo(log *zap.Logger, level zapcore.Level, message string, fie
 		zap.String("client_id", h.idSecrecy.show(c.id, suspect)),
 		zap.String("user", h.userSecrecy.show(c.user, suspect)),
 		zap.Stringer("remote_addr", c.conn.RemoteAddr()),
+		c.listenerField(),
 	}
 	for _, f := range fields {
 		f.String = h.password.Hide(f.String)
 		all = append(all, logging.RedactField(f, secrets...))
 	}
 	entry.Write(all...)
+}
+
+// listenerField names the client's listener in a log line, if it has one.
+func (c *client) listenerField() zap.Field {
+	if c.listener.name == "" {
+		return zap.Skip()
+	}
+	return zap.String("listener", c.listener.name)
 }
 
 // secretNames returns those of the client's names that must not be shown.
@@ -152,11 +161,13 @@ func (c *client) logUnnamed(why *cause.Cause) {
 	}
 
 	message := "connection refused"
-	known := []zap.Field{zap.Stringer("remote_addr", c.conn.RemoteAddr())}
+	known := []zap.Field{zap.Stringer("remote_addr", c.conn.RemoteAddr()), c.listenerField()}
 	switch why {
 	case cause.NodeFull:
 		message = "connection refused: connection limit reached"
 		known = append(known, zap.Int("max_connections", c.initialLimits.MaxConnections))
+	case cause.ListenerFull:
+		known = append(known, zap.Int("max_connections", c.listener.most))
 	case cause.Memory:
 		known = append(known, zap.Error(errNoMemory))
 	}

@@ -44,7 +44,7 @@ func (f *fakeLogins) Authenticate(ctx context.Context, a *broker.Attempt) (*brok
 	ctx, cancel := context.WithTimeout(ctx, a.Patience)
 	defer cancel()
 
-	_, trusted := f.Access(nil, a.User, a.ID, a.Address)
+	_, trusted := f.Access(nil, a.User, a.ID, a.Origin())
 	a.Trusted = trusted && a.Method == "" && !a.Certified && len(a.Password) == 0
 	if f.accounts != nil {
 		if g, err := f.accounts(ctx, a); !errors.Is(err, broker.ErrPass) {
@@ -78,7 +78,8 @@ func (f *fakeLogins) SCRAM(ctx context.Context, a *broker.Attempt) (*broker.Gran
 	return f.scram(ctx, a)
 }
 
-func (f *fakeLogins) Access(conn net.Conn, user, clientID string, from netip.Addr) (denied, trusted bool) {
+func (f *fakeLogins) Access(conn net.Conn, user, clientID string, origin users.Origin) (denied, trusted bool) {
+	from := origin.Address
 	if f.access == nil {
 		return false, false
 	}

@@ -17,6 +17,8 @@ import (
 // kit is a broker over a fakeStream, in a bubble of virtual time. Clients are connected by pipes; a
 // test reads as a script of who sends what and what each has got when nothing moves any more.
 type kit struct {
+	listener broker.Listener // accepts the next connections; may be nil
+
 	t      *testing.T
 	stream *fakeStream
 	broker *broker.Broker
@@ -101,8 +103,23 @@ func (k *kit) dial(name string, version mqtt.Version) *peer {
 func (k *kit) attach(name string, version mqtt.Version, dress func(net.Conn) net.Conn) *peer {
 	ours, theirs := net.Pipe()
 	p := k.adopt(name, version, ours)
-	k.broker.Handle(dress(theirs))
+	k.broker.HandleFrom(k.listener, dress(theirs))
 	return p
+}
+
+type namedListener struct {
+	name string
+	most int
+}
+
+func (l namedListener) Name() string        { return l.name }
+func (l namedListener) MaxConnections() int { return l.most }
+
+// dialListener is dial on a listener.
+func (k *kit) dialListener(l broker.Listener, name string, version mqtt.Version) *peer {
+	k.listener = l
+	defer func() { k.listener = nil }()
+	return k.dial(name, version)
 }
 
 // adopt makes a peer of the client's end of a connection.

@@ -30,10 +30,11 @@ const deviceAddress = "192.0.2.7"
 
 // returning is a client that comes back and does the same again. Its ID is "device".
 type returning struct {
-	config  broker.Config
-	limits  func(*limit.Limits)
-	history bool
-	only    mqtt.Version // 0: MQTT 3.1.1 and 5
+	listener broker.Listener // accepts it; may be nil
+	config   broker.Config
+	limits   func(*limit.Limits)
+	history  bool
+	only     mqtt.Version // 0: MQTT 3.1.1 and 5
 
 	prepare func(*kit)          // runs once
 	connect func(*mqtt.Connect) // changes its CONNECT
@@ -72,6 +73,10 @@ var refusedClients = map[*cause.Cause]returning{
 	cause.TrustConnect: {prepare: func(k *kit) { k.agree(robotScope()) }, detail: "no scope"},
 	cause.WillInvalid:  {connect: withWill("w/#")},
 	cause.NodeFull:     {config: broker.Config{MaxConnections: 1}, prepare: anotherStays, unnamed: true},
+	cause.ListenerFull: {
+		listener: namedListener{"small", 1}, unnamed: true,
+		prepare: func(k *kit) { k.dialListener(namedListener{"small", 1}, "other", mqtt.V311).connect() },
+	},
 	cause.UserFull: {
 		config:  broker.Config{MaxConnectionsPerUser: 1, Hooks: grantsAll(broker.Grant{User: "bob"}).Hooks},
 		prepare: anotherStays,
@@ -307,6 +312,7 @@ func (r returning) checkLog(t *testing.T, logs *observer.ObservedLogs, why *caus
 // visit makes one connection, and returns the client ID that the node should know.
 func (r returning) visit(k *kit, v mqtt.Version) (id string) {
 	k.settle()
+	k.listener = r.listener
 	p := k.dialDevice(v)
 	id = p.name
 	switch {

@@ -114,11 +114,18 @@ func Resolve(settings any) error {
 
 // fields returns the settings of a struct, in the order of their declaration.
 func fields(of any) (all []*field) {
-	v := reflect.ValueOf(of).Elem()
-	for i := range v.NumField() {
-		if t := v.Type().Field(i); t.Tag.Get("flag") != "" {
-			all = append(all, &field{value: v.Field(i), field: t.Name, tag: t.Tag})
+	var listeners reflect.Value
+	for t, value := range reflect.ValueOf(of).Elem().Fields() {
+		if t.Tag.Get("tables") == ListenersKey {
+			listeners = value
 		}
+		if t.Tag.Get("flag") != "" {
+			all = append(all, &field{value: value, field: t.Name, tag: t.Tag})
+		}
+	}
+
+	for _, f := range all {
+		f.listeners = listeners
 	}
 	return all
 }

@@ -11,6 +11,8 @@ type field struct {
 	value reflect.Value
 	field string // the Go name of the field
 	tag   reflect.StructTag
+
+	listeners reflect.Value // the struct's slice for ListenersKey; invalid if it has none
 }
 
 func (f *field) name() string { return f.tag.Get("flag") }

@@ -29,6 +29,7 @@ type Node struct {
 	Dir          string
 	SettingsFile string // need not exist
 	Follower     bool
+	InUse        []string // settings that have an effect whatever their tag "needs" says
 }
 
 // IdleSettings returns the findings of the tags "needs", "unless" and "only", for the settings that
@@ -113,7 +114,7 @@ func (n Node) whyIdle(f *field, all []*field) (cause idleCause, isIdle bool) {
 		return idleCause{"a follower ignores %s", "give %s to the members instead"}, !n.sharesWithMembers(f.name())
 	case anyOn(unless):
 		return idleCause{"this node ignores %s, since --" + unless + " is set", "remove %s, or --" + unless}, true
-	case len(needs) == 0 || anyOn(needs...):
+	case len(needs) == 0 || anyOn(needs...) || slices.Contains(n.InUse, f.name()):
 		return idleCause{}, false
 	case slices.Contains(addedBySetup, f.name()) && n.isFromSetup() && n.fileHas(f.name()):
 		return idleCause{}, false
@@ -204,6 +205,11 @@ func (n Node) LiteralPaths() (errs []error) {
 		isBelow := unexpanded.MatchString(n.Dir) && strings.HasPrefix(f.String(), filepath.Clean(n.Dir))
 		if f.isPath() && !isBelow {
 			check(f.name(), f.String())
+		}
+	}
+	for _, path := range n.listenerFiles() {
+		if !unexpanded.MatchString(n.Dir) {
+			check("[[listener]]", path)
 		}
 	}
 	return errs

@@ -97,6 +97,7 @@ func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 	lines := tomlfile.Lines(data)
 	delete(settings, SourcesKey)
 	TakeLimits(settings)
+	listeners := takeListeners(settings)
 
 	var errs []error
 	byLine := func(a, b string) int { return cmp.Or(lines[a]-lines[b], strings.Compare(a, b)) }
@@ -105,6 +106,7 @@ func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 			errs = append(errs, &tomlfile.Error{File: path, Line: lines[key], Err: err})
 		}
 	}
+	errs = append(errs, mergeListeners(flags, path, lines, listeners)...)
 	return errors.Join(errs...)
 }
 

@@ -91,7 +91,7 @@ func (n Node) NamedPaths() (paths []string) {
 			paths = append(paths, f.String())
 		}
 	}
-	return paths
+	return append(paths, n.listenerFiles()...)
 }
 
 // filesInUse returns the files that have a fixed name, or that a setting or a user source names.

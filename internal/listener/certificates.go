@@ -19,10 +19,15 @@ import (
 // errNoCertificate is returned if there are neither certificate files nor generated certificates.
 var errNoCertificate = errors.New("no certificate")
 
+// Pair names the PEM files of a certificate and its key.
+type Pair struct{ CertFile, KeyFile string }
+
 // CertificateConfig configures Certificates.
 type CertificateConfig struct {
-	CertFile, KeyFile string     // PEM, both or neither
-	Generated         *Generated // used if there are no files
+	Pairs     []Pair        // the first is the default; see chooseAmong
+	ChainFile string        // PEM with intermediate certificates that Pairs lack; "": none
+	Generated *Generated    // used if there are no Pairs
+	Shared    *Certificates // shows its certificate if there is neither
 
 	// PEM with the authorities for clients' certificates; "": clients are not asked for one.
 	AuthoritiesFile string
@@ -49,20 +54,26 @@ type Certificates struct {
 func NewCertificates(config CertificateConfig) (*Certificates, error) {
 	c := &Certificates{config: config, watcher: files.NewWatcher()}
 	c.config.Log = cmp.Or(config.Log, zap.NewNop())
-	for _, file := range []string{config.CertFile, config.KeyFile, config.AuthoritiesFile, config.RevocationsFile} {
+
+	var names []string
+	for _, pair := range config.Pairs {
+		names = append(names, pair.CertFile, pair.KeyFile)
+	}
+	for _, file := range append(names, config.ChainFile, config.AuthoritiesFile, config.RevocationsFile) {
 		if file != "" {
 			watched := files.Watch(file)
 			watched.Log = c.config.Log
 			c.files = append(c.files, watched)
 		}
 	}
+
 	c.poll()
 	readings := c.look()
-	current, err := c.read()
+	current, pairs, err := c.read()
 	if err != nil {
 		return nil, err
 	}
-	c.use(current, readings)
+	c.use(current, pairs, readings)
 	return c, nil
 }
 
@@ -134,13 +145,13 @@ func (c *Certificates) refresh(force bool) {
 		return
 	}
 	readings := c.look()
-	current, err := c.read()
+	current, pairs, err := c.read()
 	if err != nil {
 		c.refuse(err, readings)
 		c.config.Log.Error("certificate not reloaded; the old one stays in force", zap.Error(err))
 		return
 	}
-	c.use(current, readings)
+	c.use(current, pairs, readings)
 	if c.config.AuthoritiesFile != "" && c.config.Recheck != nil {
 		c.config.Recheck()
 	}
@@ -149,35 +160,50 @@ func (c *Certificates) refresh(force bool) {
 	}
 }
 
-// read builds the TLS configuration from the files.
-func (c *Certificates) read() (*tls.Config, error) {
+// read builds the TLS configuration from the files. It also returns the content of the pairs.
+func (c *Certificates) read() (*tls.Config, []tls.Certificate, error) {
 	warn := files.WarnIn(c.config.Log)
 	authorities, err := tlsutil.ReadClientAuthorities(c.config.AuthoritiesFile, c.config.RevocationsFile, warn)
 	if errors.Is(err, tlsutil.ErrNoCertificate) {
-		return nil, fmt.Errorf("%s: no PEM block CERTIFICATE", c.config.AuthoritiesFile)
+		return nil, nil, fmt.Errorf("%s: no PEM block CERTIFICATE", c.config.AuthoritiesFile)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read authorities: %w", err)
+		return nil, nil, fmt.Errorf("read authorities: %w", err)
 	}
 	revoked, err := tlsutil.ReadRevoked(c.config.RevocationsFile, c.config.AuthoritiesFile, warn)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if c.config.CertFile == "" {
-		if c.config.Generated == nil {
-			return nil, errNoCertificate
+
+	var pairs []tls.Certificate
+	for _, names := range c.config.Pairs {
+		pair, err := c.readPair(names)
+		if err != nil {
+			return nil, nil, err
 		}
-		config := c.config.Generated.tls(authorities)
-		c.useLists(config, revoked)
-		return config, nil
+		pairs = append(pairs, *pair)
 	}
-	cert, err := loadPair(c.config.CertFile, c.config.KeyFile, c.config.Log)
-	if err != nil {
-		return nil, err
+
+	var config *tls.Config
+	switch {
+	case len(pairs) == 1:
+		config = tlsutil.Server(pairs[0], authorities)
+	case len(pairs) > 1:
+		config = choosing(authorities, func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return chooseAmong(pairs, hello), nil
+		})
+	case c.config.Generated != nil:
+		config = c.config.Generated.tls(authorities)
+	case c.config.Shared != nil:
+		config = choosing(authorities, func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return choose(c.config.Shared.current.Load(), hello)
+		})
+	default:
+		return nil, nil, errNoCertificate
 	}
-	config := tlsutil.Server(*cert, authorities)
+
 	c.useLists(config, revoked)
-	return config, nil
+	return config, pairs, nil
 }
 
 // useLists puts revocation lists in force, for open connections and for the handshakes of config.
@@ -191,13 +217,23 @@ func (c *Certificates) useLists(config *tls.Config, revoked tlsutil.Revoked) {
 	}
 }
 
-// loadPair loads a certificate with its intermediates, and its key.
-func loadPair(certFile, keyFile string, log *zap.Logger) (*tls.Certificate, error) {
-	pair, err := tlsutil.ReadPair(certFile, keyFile, "--tls-key-file", files.WarnIn(log))
+// readPair reads a certificate with its intermediates, and its key.
+func (c *Certificates) readPair(names Pair) (*tls.Certificate, error) {
+	warn := files.WarnIn(c.config.Log)
+	pair, err := tlsutil.ReadPair(names.CertFile, names.KeyFile, "--tls-key-file", warn)
 	if err != nil {
 		return nil, err
 	}
-	warnOfDates(pair, certFile, time.Now(), log)
+
+	if c.config.ChainFile != "" {
+		issuers, err := tlsutil.ReadIssuers(c.config.ChainFile, pair.Certificate, warn)
+		if err != nil {
+			return nil, err
+		}
+		pair.Certificate = append(pair.Certificate, issuers...)
+	}
+
+	warnOfDates(pair, names.CertFile, time.Now(), c.config.Log)
 	return pair, nil
 }
 

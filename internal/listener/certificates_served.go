@@ -16,20 +16,19 @@ type Served struct {
 // Served returns the zero value if no listener has TLS.
 func (s *Set) Served() (served Served) {
 	for _, c := range s.allCertificates() {
-		if c.config.CertFile == "" {
-			served.OwnAuthority = true
-			continue
-		}
+		served.OwnAuthority = served.OwnAuthority || c.config.Generated != nil
 
-		leaf := c.current.Load().Certificates[0].Leaf
-		sum := sha256.Sum256(leaf.RawSubjectPublicKeyInfo)
-		served.Keys = append(served.Keys, hex.EncodeToString(sum[:]))
-		served.Names = append(served.Names, leaf.DNSNames...)
-		for _, ip := range leaf.IPAddresses {
-			served.Names = append(served.Names, ip.String())
+		for _, leaf := range c.loaded.Load().leaves {
+			sum := sha256.Sum256(leaf.RawSubjectPublicKeyInfo)
+			served.Keys = append(served.Keys, hex.EncodeToString(sum[:]))
+			served.Names = append(served.Names, leaf.DNSNames...)
+			for _, ip := range leaf.IPAddresses {
+				served.Names = append(served.Names, ip.String())
+			}
 		}
 	}
 
+	slices.Sort(served.Keys)
 	slices.Sort(served.Names)
 	served.Names = slices.Compact(served.Names)
 	served.Keys = slices.Compact(served.Keys)

@@ -16,7 +16,9 @@ func TestTheKeyOfAnotherCertificateIsNamed(t *testing.T) {
 	one, other := t.TempDir(), t.TempDir()
 	writePair(t, one)
 	writePair(t, other)
-	_, err := loadPair(filepath.Join(one, "cert.pem"), filepath.Join(other, "key.pem"), zap.NewNop())
+	_, err := NewCertificates(CertificateConfig{
+		Pairs: []Pair{{filepath.Join(one, "cert.pem"), filepath.Join(other, "key.pem")}},
+	})
 	if err == nil || !strings.Contains(err.Error(), "private key does not match") ||
 		!strings.Contains(err.Error(), other) {
 		t.Error(err)

@@ -2,8 +2,6 @@ package listener
 
 import (
 	"crypto/ecdsa"
-	"crypto/tls"
-	"errors"
 	"net/netip"
 	"time"
 
@@ -12,9 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/listener/repeats"
 	"github.com/foxmq/foxmq/internal/platform"
-	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/files"
-	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // Config says which listeners to open. Fields without a comment are settings, which foxmq.Options
@@ -42,6 +38,9 @@ type Config struct {
 	QUIC                 bool
 	QUICAddr             string
 	UnixSocket           string
+	ExactAddresses       bool
+
+	Tables []Spec // the further listeners
 
 	WebSocketsOrigins    []string
 	ProxyProtocol        bool
@@ -64,65 +63,4 @@ type Config struct {
 	AdminTLS         bool
 	AdminTLSCertFile string
 	AdminTLSKeyFile  string
-}
-
-// certificates returns the configuration of the MQTT listeners' certificates.
-func (c *Config) certificates() CertificateConfig {
-	return CertificateConfig{
-		CertFile: c.TLSCertFile, KeyFile: c.TLSKeyFile, AuthoritiesFile: c.TLSClientCAFile, Log: c.Log.Named("tls"),
-		RevocationsFile: c.TLSClientCRLFile, RequireLists: c.TLSRequireCRL, Recheck: c.Recheck,
-	}
-}
-
-// tls reports whether a listener needs a certificate.
-func (c *Config) tls() bool { return c.MQTTS || c.SecureWebSockets || c.QUIC || c.adminShares() }
-
-// adminShares reports whether the admin listener uses the certificate of the MQTT listeners.
-func (c *Config) adminShares() bool {
-	return c.AdminAddr != "" && c.AdminTLS && c.AdminTLSCertFile == ""
-}
-
-// adminCertificates reads the admin listener's own certificate. It returns nil if there is none.
-func (c *Config) adminCertificates() (*Certificates, error) {
-	if c.AdminAddr == "" || c.AdminTLSCertFile == "" {
-		return nil, nil
-	}
-	own, err := NewCertificates(CertificateConfig{
-		CertFile: c.AdminTLSCertFile, KeyFile: c.AdminTLSKeyFile, Log: c.Log.Named("tls"),
-	})
-	if err != nil {
-		return nil, hint.With(err,
-			"--admin-tls-cert-file and --admin-tls-key-file name a certificate and its key, as PEM files")
-	}
-	return own, nil
-}
-
-// mqttTLS returns the configuration of the TLS or QUIC listener, for the given ALPN protocols.
-func (s *Set) mqttTLS(protocols ...string) *tls.Config {
-	if !s.cfg.TLSRequireClientCert {
-		return s.certificates.TLS(protocols...)
-	}
-	return s.certificates.derive(func(config *tls.Config) {
-		config.NextProtos = protocols
-		config.ClientAuth = tls.RequireAndVerifyClientCert
-
-		checkRevocation := config.VerifyConnection
-		config.VerifyConnection = func(state tls.ConnectionState) error {
-			if s.cfg.TLSUsernameFromCert && tlsutil.ClientName(state) == "" { // it could choose its own name
-				return errors.New("the client's certificate has no common name, which tls-username-from-cert needs")
-			}
-			return checkRevocation(state)
-		}
-	})
-}
-
-// AdminTLS returns the TLS configuration of the admin listener, or nil if it serves plain HTTP.
-func (s *Set) AdminTLS() *tls.Config {
-	switch {
-	case s.adminCertificates != nil:
-		return s.adminCertificates.WebTLS()
-	case s.cfg.adminShares():
-		return s.certificates.WebTLS()
-	}
-	return nil
 }

@@ -1,7 +1,7 @@
 // Package listener opens the listeners for MQTT clients: TCP, TLS, WebSockets, QUIC and a Unix
-// socket, also behind a proxy that uses the PROXY protocol. [Open] builds a [Set] of them. Each is
-// a net.Listener and may wrap another one. [Certificates] loads or generates the certificates for
-// TLS, and [ExplainInUse] finds the process that occupies a port.
+// socket, also behind a proxy that uses the PROXY protocol. A [Spec] describes one, and [Open] builds
+// a [Set] of them. Each is a net.Listener and may wrap another one. [Certificates] loads or generates
+// the certificates for TLS, and [ExplainInUse] finds the process that occupies a port.
 //
 // From Accept on, RemoteAddr of a connection is the client's own address (not a proxy's), as far as
 // it is known. Some connections have a method ClientName, which returns the name in the client's

@@ -208,17 +208,14 @@ func (g *Generated) tls(authorities *x509.CertPool) *tls.Config {
 	if selfSigned == nil || issued == nil {
 		return tlsutil.Server(*cmp.Or(selfSigned, issued), authorities)
 	}
-	config := tlsutil.Server(*selfSigned, authorities)
-	config.Certificates = nil // so that GetCertificate is also called for clients that name no server
-	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	return choosing(authorities, func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		name := requestedName(hello)
 		given := slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
 		if given && !tlsutil.Serves(selfSigned.Leaf, g.config.Key, []string{name}) {
 			return issued, nil
 		}
 		return selfSigned, nil
-	}
-	return config
+	})
 }
 
 // requestedName returns the server name that a client asks for. A client that connects to an IP

@@ -20,12 +20,14 @@ import (
 
 // ExplainInUse adds a hint to an error about a port that is occupied or privileged. The hint names
 // the process that has the port, and the flag that sets another port.
-func ExplainInUse(err error, flag string) error {
+func ExplainInUse(err error, flag string) error { return explainInUse(err, "with --"+flag) }
+
+func explainInUse(err error, where string) error {
 	switch {
 	case errors.Is(err, socket.ErrInUse):
-		return hint.With(err, "stop %s, or choose another port with --%s", PortHolder(err), flag)
+		return hint.With(err, "stop %s, or choose another port %s", PortHolder(err), where)
 	case errors.Is(err, syscall.EACCES):
-		return hint.With(err, "ports below 1024 are for privileged programs; choose another with --%s", flag)
+		return hint.With(err, "ports below 1024 are for privileged programs; choose another %s", where)
 	}
 	return err
 }

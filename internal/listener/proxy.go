@@ -31,6 +31,8 @@ type ProxyConfig struct {
 	// Trusted has the networks of the proxies. Connections from elsewhere are closed; if it is
 	// empty, all are trusted.
 	Trusted []netip.Prefix
+	// Names makes the name in a certificate that a proxy has verified the connection's ClientName.
+	Names bool
 	// Timeout is how long to wait for the header.
 	Timeout time.Duration
 	// Refused is called with each connection closed because of its address or header.
@@ -140,7 +142,7 @@ func (l *ProxyListener) admit(conn net.Conn) error {
 func (l *ProxyListener) serve(conn net.Conn) {
 	conn.SetReadDeadline(time.Now().Add(l.config.Timeout))
 	interrupt := context.AfterFunc(l.open, func() { conn.SetReadDeadline(time.Unix(0, 1)) })
-	client, err := readHeader(conn)
+	client, err := readHeader(conn, l.config.Names)
 	if err != nil {
 		interrupt()
 		l.refuse(conn, err)
@@ -157,8 +159,9 @@ func (l *ProxyListener) refuse(conn net.Conn, why error) {
 	conn.Close()
 }
 
-// readHeader reads the header and returns a connection with the client's address.
-func readHeader(conn net.Conn) (net.Conn, error) {
+// readHeader reads the header and returns a connection with the client's address and, if names is
+// true, with its name.
+func readHeader(conn net.Conn, names bool) (net.Conn, error) {
 	in := bufio.NewReaderSize(conn, headerBuffer)
 	client, err := clientOf(in)
 	if err != nil {
@@ -166,8 +169,11 @@ func readHeader(conn net.Conn) (net.Conn, error) {
 	}
 	conn.SetReadDeadline(time.Time{})
 	c := &proxiedConn{Conn: conn, remote: conn.RemoteAddr()}
-	if client.IsValid() {
-		c.remote = net.TCPAddrFromAddrPort(client)
+	if client.address.IsValid() {
+		c.remote = net.TCPAddrFromAddrPort(client.address)
+	}
+	if names {
+		c.name = certifiedName(client.fields)
 	}
 	c.rest, _ = in.Peek(in.Buffered()) // cannot fail: it asks only for buffered bytes
 	return c, nil
@@ -177,6 +183,7 @@ func readHeader(conn net.Conn) (net.Conn, error) {
 type proxiedConn struct {
 	net.Conn
 	remote net.Addr
+	name   string // from the client's certificate
 	rest   []byte // bytes that were read together with the header; Read returns them first
 }
 
@@ -196,6 +203,9 @@ func (c *proxiedConn) Read(p []byte) (int, error) {
 }
 
 func (c *proxiedConn) RemoteAddr() net.Addr { return c.remote }
+
+// ClientName returns the name in the certificate that the proxy has verified, or "".
+func (c *proxiedConn) ClientName() string { return c.name }
 
 // Began returns when the connection began; see socket.Began.
 func (c *proxiedConn) Began() time.Time { return socket.Began(c.Conn) }

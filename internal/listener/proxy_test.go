@@ -209,7 +209,7 @@ func FuzzProxyHeader(f *testing.F) {
 	f.Add([]byte("\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c\x7f\x00\x00\x01\x7f\x00\x00\x01\x00\x01\x00\x02rest"))
 	f.Add([]byte("\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00rest"))
 	f.Fuzz(func(t *testing.T, input []byte) {
-		conn, err := readHeader(conversation{Reader: bytes.NewReader(input)})
+		conn, err := readHeader(conversation{Reader: bytes.NewReader(input)}, true)
 		if err != nil {
 			return
 		}

@@ -12,8 +12,8 @@ import (
 
 // reporter returns the function with which a listener records and logs the connections that it
 // refuses. The argument withCause gives the listener's errors their causes.
-func (s *Set) reporter(name string, withCause func(error) error) func(from net.Addr, err error) {
-	log := s.cfg.Log.Named(name)
+func (s *Set) reporter(p *planned, withCause func(error) error) func(from net.Addr, err error) {
+	log := s.cfg.Log.Named(kinds[p.Kind].logger).With(zap.String("listener", p.Name))
 	checks := logging.Limit(log)
 	var lines cause.Lines
 

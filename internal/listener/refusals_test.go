@@ -101,7 +101,7 @@ func TestQUICRecordsItsCauses(t *testing.T) {
 			c.config.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
 			c.config.Refused = func(from net.Addr, why error) { s.record(from, withQUICCause(why)) }
 
-			l, err := quic.Listen("127.0.0.1:0", c.config)
+			l, err := quic.Listen("udp", "127.0.0.1:0", c.config)
 			kit.Must(t, err)
 			runInTest(t, l.Run)
 			awaitRepeats(t, s, c.want, func() { visitSilently(t, l.Addr()) })

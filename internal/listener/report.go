@@ -1,11 +1,13 @@
 package listener
 
 import (
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -21,7 +23,7 @@ type loaded struct {
 	trust     ClientTrust
 	lifetimes []tlsutil.Lifetime
 	readings  []files.Reading
-	leaf      *x509.Certificate // nil if it is generated
+	leaves    map[string]*x509.Certificate // by file; a generated certificate is not among them
 }
 
 // look returns what the files have now.
@@ -30,11 +32,12 @@ func (c *Certificates) look() []files.Reading {
 }
 
 // use puts a configuration in force that was just read.
-func (c *Certificates) use(config *tls.Config, readings []files.Reading) {
-	l := loaded{readings: readings}
-	if file := c.config.CertFile; file != "" { // a generated certificate renews itself
-		l.lifetimes = tlsutil.ChainLifetimes(file, config.Certificates[0].Certificate)
-		l.leaf = config.Certificates[0].Leaf
+func (c *Certificates) use(config *tls.Config, pairs []tls.Certificate, readings []files.Reading) {
+	l := loaded{readings: readings, leaves: map[string]*x509.Certificate{}}
+	for i, pair := range pairs { // a generated certificate renews itself
+		file := c.config.Pairs[i].CertFile
+		l.lifetimes = append(l.lifetimes, tlsutil.ChainLifetimes(file, pair.Certificate)...)
+		l.leaves[file] = pair.Leaf
 	}
 	if file := c.config.AuthoritiesFile; file != "" {
 		l.trust.Authorities = tlsutil.AuthorityBytes(file)
@@ -60,7 +63,10 @@ func (c *Certificates) refuse(err error, readings []files.Reading) {
 			named = f.Path()
 		}
 	}
-	c.outcome.Record(cmp.Or(named, c.config.CertFile, c.config.AuthoritiesFile), err)
+	if named == "" && len(c.files) > 0 {
+		named = c.files[0].Path()
+	}
+	c.outcome.Record(named, err)
 
 	// No changed file is in force, even if it is right.
 	for i, r := range readings {
@@ -73,16 +79,63 @@ func (c *Certificates) refuse(err error, readings []files.Reading) {
 
 // ClientTrust returns what is in force. Known is false if files are set that no listener reads.
 func (s *Set) ClientTrust() (trust ClientTrust, known bool) {
-	if s.certificates == nil {
-		return trust, s.cfg.TLSClientCAFile == ""
+	if s.certificates != nil {
+		trust = s.certificates.loaded.Load().trust
+	} else if s.cfg.TLSClientCAFile != "" {
+		return trust, false
 	}
-	return s.certificates.loaded.Load().trust, true
+
+	add := func(all []byte, name string, content []byte) []byte {
+		if len(content) == 0 {
+			return all
+		}
+		return fmt.Appendf(slices.Clip(all), "\n%s %x", name, content)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.tableCertificates)) {
+		own := s.tableCertificates[name].loaded.Load().trust
+		trust.Authorities = add(trust.Authorities, name, own.Authorities)
+		trust.RevocationLists = add(trust.RevocationLists, name, own.RevocationLists)
+	}
+	return trust, true
+}
+
+// TableSwitches returns what the tables ask of clients' certificates, in a form that nodes can
+// compare. It is empty if they ask nothing.
+func (c *Config) TableSwitches() []byte {
+	var lines []string
+	for _, t := range c.Tables {
+		switches := []bool{t.TLSRequireClientCert, t.TLSUsernameFromCert, t.TLSRequireCRL, t.UsernameFromProxy}
+		if slices.Contains(switches, true) {
+			lines = append(lines, fmt.Sprintf("\n%s %v", t.Name, switches))
+		}
+	}
+
+	slices.Sort(lines)
+	return []byte(strings.Join(lines, ""))
 }
 
 // Lifetimes returns those of the certificates and revocation lists that clients depend on.
 func (s *Set) Lifetimes() (all []tlsutil.Lifetime) {
 	for _, c := range s.allCertificates() {
-		all = append(all, c.loaded.Load().lifetimes...)
+		all = appendNew(all, c.loaded.Load().lifetimes)
+	}
+	return all
+}
+
+// appendNew appends the elements that a list lacks. Listeners may have the same files.
+func appendNew[T comparable](list, more []T) []T {
+	for _, element := range more {
+		if !slices.Contains(list, element) {
+			list = append(list, element)
+		}
+	}
+	return list
+}
+
+// listWarnings returns the revocation lists that are missing or expire.
+func (s *Set) listWarnings() (all []tlsutil.ListWarning) {
+	for _, c := range s.mqttCertificates() {
+		all = appendNew(all, c.revoked.Load().Warnings(time.Now(), c.config.RequireLists))
 	}
 	return all
 }
@@ -90,7 +143,11 @@ func (s *Set) Lifetimes() (all []tlsutil.Lifetime) {
 // Refusals returns the certificate files whose last reload has failed.
 func (s *Set) Refusals() (all []files.Refusal) {
 	for _, c := range s.allCertificates() {
-		all = append(all, c.outcome.Refusals()...)
+		for _, refusal := range c.outcome.Refusals() {
+			if !slices.ContainsFunc(all, func(known files.Refusal) bool { return known.File == refusal.File }) {
+				all = append(all, refusal)
+			}
+		}
 	}
 	return all
 }
@@ -107,9 +164,7 @@ func (s *Set) Readings() (all []files.Reading) {
 func (s *Set) Leaves() map[string]*x509.Certificate {
 	served := map[string]*x509.Certificate{}
 	for _, c := range s.allCertificates() {
-		if leaf := c.loaded.Load().leaf; leaf != nil {
-			served[c.config.CertFile] = leaf
-		}
+		maps.Copy(served, c.loaded.Load().leaves)
 	}
 	return served
 }

@@ -68,12 +68,7 @@ func (g *greeting) certificate() (chain [][]byte, leaf *x509.Certificate) {
 		return nil, nil
 	}
 
-	var chosen *tls.Certificate
-	if len(g.config.Certificates) > 0 {
-		chosen = &g.config.Certificates[0]
-	} else if g.config.GetCertificate != nil {
-		chosen, _ = g.config.GetCertificate(g.hello) // nil after an error
-	}
+	chosen, _ := choose(g.config, g.hello) // nil after an error
 	if chosen == nil {
 		return nil, nil
 	}

@@ -84,7 +84,8 @@ func shake(t *testing.T, l net.Listener, config *tls.Config) error {
 func open(t *testing.T, dir, authorities string) *Certificates {
 	t.Helper()
 	c, err := NewCertificates(CertificateConfig{
-		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), AuthoritiesFile: authorities,
+		Pairs:           []Pair{{filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")}},
+		AuthoritiesFile: authorities,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +136,7 @@ func TestReload(t *testing.T) {
 
 func TestInvalidCertificatesAreRefused(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := NewCertificates(CertificateConfig{CertFile: "nowhere", KeyFile: "nowhere"}); !errors.Is(err,
+	if _, err := NewCertificates(CertificateConfig{Pairs: []Pair{{"nowhere", "nowhere"}}}); !errors.Is(err,
 		os.ErrNotExist) {
 		t.Error(err)
 	}
@@ -144,8 +145,7 @@ func TestInvalidCertificatesAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := NewCertificates(CertificateConfig{
-		CertFile:        filepath.Join(dir, "cert.pem"),
-		KeyFile:         filepath.Join(dir, "key.pem"),
+		Pairs:           []Pair{{filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")}},
 		AuthoritiesFile: filepath.Join(dir, "ca.pem"),
 	})
 	if err == nil {

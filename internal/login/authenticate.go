@@ -57,7 +57,7 @@ func (l *Logins) isTrusted(a *broker.Attempt) bool {
 	if a.Certified || len(a.Password) > 0 || a.Method != "" {
 		return false
 	}
-	_, trusted := l.Local.Access(a.User, a.ID, a.Address)
+	_, trusted := l.Local.Access(a.User, a.ID, a.Origin())
 	return trusted
 }
 

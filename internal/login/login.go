@@ -58,8 +58,8 @@ type Config struct {
 	Sources            *sources.Sources // nil if there are none; the caller closes them
 	Log                *zap.Logger      // the node's logger, without a name
 
-	// Revoked reports whether a revocation list has the certificate of a connection.
-	Revoked func(conn net.Conn) bool
+	// Revoked reports whether a revocation list has the certificate of a listener's connection.
+	Revoked func(listener string, conn net.Conn) bool
 
 	// Level, MayPut and Put connect the cluster's users to the node; see replicated.Config.
 	Level  func() uint64

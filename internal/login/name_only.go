@@ -46,6 +46,8 @@ func (l *Logins) admitByName(
 	switch {
 	case found.Login != nil: // a user of the cluster
 		grant.Ceilings = l.Removed.Live(login.User)
+	case found.Anonymous: // the name that it has sent counts for nothing
+		grant.Ceilings = l.Removed.Live("")
 	case !found.Proves(login): // a password would prove that the user has moved to the source
 		grant.Ceilings = l.Removed.Live(login.User, found.User)
 	}

@@ -2,7 +2,6 @@ package login
 
 import (
 	"net"
-	"net/netip"
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/users"
@@ -10,9 +9,9 @@ import (
 
 // Access applies the access rules of users.toml, and the revocation lists. It reports whether a client
 // is refused whatever its credentials, or needs no password.
-func (l *Logins) Access(conn net.Conn, user, clientID string, from netip.Addr) (denied, trusted bool) {
+func (l *Logins) Access(conn net.Conn, user, clientID string, from users.Origin) (denied, trusted bool) {
 	denied, trusted = l.Local.Access(user, clientID, from)
-	return denied || l.config.Revoked(conn), trusted
+	return denied || l.config.Revoked(from.Listener, conn), trusted
 }
 
 // Permissions returns the rights in permissions.toml. They follow the changes of the file.

@@ -18,6 +18,7 @@ func (l *Logins) loginForSources(a *broker.Attempt) *sources.Login {
 		User:      a.User,
 		Certified: a.Certified || a.Trusted && a.User != "",
 		Address:   a.Address,
+		Listener:  a.Listener,
 		Password:  a.Password,
 		NeedsUser: a.Method != "",
 		Verify:    l.Local.Verify,
@@ -42,6 +43,7 @@ func grantOf(found *sources.Grant) *broker.Grant {
 
 	grant := &broker.Grant{
 		User:        found.User,
+		Anonymous:   found.Anonymous,
 		NameIsToken: found.NameIsToken,
 		Rules:       found.Rules,
 		Open:        !found.Closed,

@@ -50,7 +50,7 @@ func Check(ctx context.Context, c Config) error {
 
 	_, tokenErr := c.adminToken()
 	certErr := listener.CheckCertificates(c.Listeners)
-	return errors.Join(dirErr, sourcesErr, limitsErr, tokenErr, certErr)
+	return errors.Join(dirErr, sourcesErr, limitsErr, tokenErr, certErr, c.checkAddresses())
 }
 
 func (c *Config) warnOfKeyFile(id *identity.Identity) {

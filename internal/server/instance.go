@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -235,14 +236,14 @@ func (i *Instance) listen() error {
 	var err error
 	i.listeners, err = listener.Open(c)
 	if err != nil {
-		return err
+		return cmp.Or(i.config.checkAddresses(), err) // otherwise the node would blame its own process
 	}
 
 	if i.config.Listeners.AdminAddr != "" {
 		i.admin, err = i.openAdmin()
 		if err != nil {
 			i.listeners.Close()
-			return err
+			return cmp.Or(i.config.checkAddresses(), err)
 		}
 		i.admin.FitMemory(i.memory.Limit())
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 
 	"go.uber.org/zap"
@@ -90,36 +89,4 @@ func (s *Server) noteGitFailure(err error) {
 	if err != nil {
 		s.log.Debug("cannot write "+identity.GitIgnoreFile, zap.Error(err))
 	}
-}
-
-// pinPorts writes the ports that the system has chosen into the configuration, so that later
-// instances listen on the same ones.
-func (s *Server) pinPorts(i *Instance) {
-	c := &s.config.Listeners
-	addrs := map[string]*string{
-		"mqtt":  &c.MQTTAddr,
-		"mqtts": &c.MQTTSAddr,
-		"ws":    &c.WebSocketsAddr,
-		"wss":   &c.SecureWebSocketsAddr,
-		"quic":  &c.QUICAddr,
-	}
-	for name, addr := range addrs {
-		if at := i.listeners.Addr(name); at != nil {
-			*addr = withPortOf(*addr, at)
-		}
-	}
-
-	if i.admin != nil {
-		c.AdminAddr = withPortOf(c.AdminAddr, i.admin.Addr())
-	}
-}
-
-// withPortOf returns addr with its port replaced by the port of the second argument.
-func withPortOf(addr string, at net.Addr) string {
-	host, _, err := net.SplitHostPort(addr)
-	_, port, errAt := net.SplitHostPort(at.String())
-	if err != nil || errAt != nil {
-		return addr
-	}
-	return net.JoinHostPort(host, port)
 }

@@ -22,7 +22,7 @@ func (i *Instance) accessContent() access.Content {
 		access.Rules:               i.users.AccessRules(),
 		access.BindClientIDs:       access.Switches(c.Broker.BindClientIDs),
 		access.AnonymousLogin:      access.Switches(i.logins.AllowsAnonymous(), i.sources.AllowAnonymous()),
-		access.CertificateSettings: certificates,
+		access.CertificateSettings: append(certificates, c.Listeners.TableSwitches()...),
 		access.SameAccess:          access.Switches(c.SameAccess),
 		access.UnlistedNames:       access.Switches(c.Logins.RefusesUnlisted),
 		access.UserNames:           []byte(strings.Join(files.Users, "\n")),
@@ -52,6 +52,7 @@ func (i *Instance) accessFilesChanged() {
 // warnOfOpenLogins warns of logins that permissions.toml does not limit.
 func (i *Instance) warnOfOpenLogins() {
 	i.warnOfUnlimitedSources()
+	i.warnOfListenerNames()
 	if i.users != nil && !i.sources.TakeAllCertified() {
 		i.users.WarnOfUnlistedNames()
 	}

@@ -20,7 +20,7 @@ func (i *Instance) openLogins() error {
 	c.Sources = i.sources
 	c.Log = i.log
 
-	c.Revoked = func(conn net.Conn) bool { return i.listeners.Revoked(conn) }
+	c.Revoked = func(listener string, conn net.Conn) bool { return i.listeners.Revoked(listener, conn) }
 	c.Level = func() uint64 { return i.node.Node().Level() }
 	c.MayPut = func() bool { return !i.id.Follower && i.node.Trust().IsAdministrator(i.Number()) }
 	c.Put = func(ctx context.Context, cmd *command.Put) (effect.Outcome, error) { return i.broker.Put(ctx, cmd) }

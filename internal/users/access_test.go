@@ -71,7 +71,7 @@ func TestTheFirstAccessRuleDecides(t *testing.T) {
 		{"j\u00fcrgen", "c", "", true, false},
 	} {
 		from, _ := netip.ParseAddr(c.from) // zero for ""
-		if denied, trusted := s.Access(c.user, c.client, from); denied != c.denied || trusted != c.trusted {
+		if denied, trusted := s.Access(c.user, c.client, Origin{Address: from}); denied != c.denied || trusted != c.trusted {
 			t.Errorf("%+v: denied %v, trusted %v", c, denied, trusted)
 		}
 	}

@@ -356,7 +356,7 @@ func FuzzAccounts(f *testing.F) {
 		}
 		var s Store
 		s.accounts.Store(a)
-		if _, trusted := s.Access("m", "c", netip.Addr{}); trusted {
+		if _, trusted := s.Access("m", "c", Origin{}); trusted {
 			t.Error("a client that is in no network needs no password")
 		}
 		if len(a.names) != len(a.hashes) {

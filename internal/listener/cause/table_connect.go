@@ -80,6 +80,11 @@ var (
 		Text:   "the node has reached its limit on connections",
 		Remedy: "raise --max-connections, or add nodes",
 	})
+	ListenerFull = define(Cause{
+		Name:   "listener_connections",
+		Text:   "its listener has reached its limit on connections",
+		Remedy: "raise max-connections in the [[listener]] table",
+	})
 	UserFull = define(Cause{
 		Name: "user_connections", Code: mqtt.QuotaExceeded,
 		Text: "its user has too many connections, or has reached a quota",

@@ -29,7 +29,7 @@ func (b *busy) Accept(ctx context.Context) (*quic.Conn, error) {
 func newBusy(t *testing.T) (*testListener, *busy) {
 	t.Helper()
 	cert := newCertificate(t, "server")
-	l, err := Listen("127.0.0.1:0", Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}})
+	l, err := Listen("udp", "127.0.0.1:0", Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}})
 	if err != nil {
 		t.Fatal(err)
 	}

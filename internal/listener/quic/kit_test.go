@@ -73,7 +73,7 @@ func serve(t testing.TB, config Config) *testListener {
 
 func serveAt(t testing.TB, addr string, config Config, client *tls.Config) *testListener {
 	t.Helper()
-	l, err := Listen(addr, config)
+	l, err := Listen("udp", addr, config)
 	if err != nil {
 		t.Fatal(err)
 	}

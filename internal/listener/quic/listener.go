@@ -53,13 +53,14 @@ type Stats struct {
 	RefusedStreams uint64 `json:"refused_streams"` // additional streams refused
 }
 
-// Listen opens a UDP socket at addr, host:port. Clients are served once Run is called.
-func Listen(addr string, config Config) (*Listener, error) {
+// Listen opens a UDP socket at addr, host:port. The network is udp, udp4 or udp6. Clients are served
+// once Run is called.
+func Listen(network, addr string, config Config) (*Listener, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	socket, err := net.ListenPacket("udp", addr)
+	socket, err := net.ListenPacket(network, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -156,7 +156,7 @@ func TestAStreamMustCome(t *testing.T) {
 }
 
 func TestACloseBeforeRun(t *testing.T) {
-	l, err := Listen("127.0.0.1:0", Config{TLS: &tls.Config{}})
+	l, err := Listen("udp", "127.0.0.1:0", Config{TLS: &tls.Config{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestACloseBeforeRun(t *testing.T) {
 	if err := l.Run(t.Context()); err != nil {
 		t.Error(err)
 	}
-	again, err := Listen(l.Addr().String(), Config{TLS: &tls.Config{}})
+	again, err := Listen("udp", l.Addr().String(), Config{TLS: &tls.Config{}})
 	if err != nil {
 		t.Fatalf("the address is not free: %v", err)
 	}
@@ -189,16 +189,16 @@ func TestCloseKeepsWhatWasAccepted(t *testing.T) {
 }
 
 func TestABrokenConfigurationIsAnError(t *testing.T) {
-	if _, err := Listen("127.0.0.1:0", Config{}); err == nil {
+	if _, err := Listen("udp", "127.0.0.1:0", Config{}); err == nil {
 		t.Error("it listens without TLS")
 	}
-	if _, err := Listen("127.0.0.1:x", Config{TLS: &tls.Config{}}); err == nil {
+	if _, err := Listen("udp", "127.0.0.1:x", Config{TLS: &tls.Config{}}); err == nil {
 		t.Error("it listens nowhere")
 	}
 }
 
 func TestABrokenSocketIsAnError(t *testing.T) {
-	l, err := Listen("127.0.0.1:0", Config{
+	l, err := Listen("udp", "127.0.0.1:0", Config{
 		TLS: &tls.Config{Certificates: []tls.Certificate{newCertificate(t, "server")}},
 	})
 	if err != nil {
@@ -220,7 +220,7 @@ func TestRestartedListenerResetsItsClients(t *testing.T) {
 	d := serve(t, Config{ResetKey: &key})
 	stream, _ := d.pair(t)
 	d.halt()
-	l, err := Listen(d.Addr().String(), Config{TLS: d.config.TLS, ResetKey: &key})
+	l, err := Listen("udp", d.Addr().String(), Config{TLS: d.config.TLS, ResetKey: &key})
 	if err != nil {
 		t.Fatal(err)
 	}

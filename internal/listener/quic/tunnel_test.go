@@ -21,7 +21,7 @@ func (t tunnel) WriteTo(p []byte, addr net.Addr) (int, error) {
 
 func TestClientsBehindATunnel(t *testing.T) {
 	cert := newCertificate(t, "server")
-	l, err := Listen("127.0.0.1:0", Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}})
+	l, err := Listen("udp", "127.0.0.1:0", Config{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,7 +43,7 @@ func newSlowServer(t *testing.T, curve tls.CurveID) *slowServer {
 	s := &slowServer{t: t, Signer: cert.PrivateKey.(crypto.Signer)}
 	cert.PrivateKey = s
 
-	l, err := Listen("127.0.0.1:0", Config{
+	l, err := Listen("udp", "127.0.0.1:0", Config{
 		TLS:     &tls.Config{Certificates: []tls.Certificate{cert}, CurvePreferences: []tls.CurveID{curve}},
 		Permits: fair.NewSemaphore(1, 1),
 	})

@@ -40,7 +40,7 @@ func (n *virtualNetwork) connect(t *testing.T, config Config, client *quic.Confi
 	t.Helper()
 	cert := newCertificate(t, "server")
 	config.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
-	l, err := Listen("127.0.0.1:0", config)
+	l, err := Listen("udp", "127.0.0.1:0", config)
 	kit.Must(t, err)
 	l.socket.Close()
 	l.socket = simnet.NewSimConn(virtualServer, n)

@@ -176,6 +176,30 @@ func (c *deadlineConn) HungUp() bool { return socket.HungUp(c.Conn) }
 // Forwarded reports whether RemoteAddr comes from a trusted proxy.
 func (c *deadlineConn) Forwarded() bool { return c.client != nil }
 
+// ClientName returns the name in the client's verified certificate, or "".
+func (c *deadlineConn) ClientName() string {
+	if named, ok := c.accepted().(interface{ ClientName() string }); ok {
+		return named.ClientName()
+	}
+	return ""
+}
+
+// ConnectionState returns the state of the TLS connection below, or the zero value without one.
+func (c *deadlineConn) ConnectionState() tls.ConnectionState {
+	if secure, ok := c.accepted().(interface{ ConnectionState() tls.ConnectionState }); ok {
+		return secure.ConnectionState()
+	}
+	return tls.ConnectionState{}
+}
+
+// accepted returns the connection as the listener below has accepted it.
+func (c *deadlineConn) accepted() net.Conn {
+	if muted, ok := c.Conn.(*mutedConn); ok {
+		return muted.Conn
+	}
+	return c.Conn
+}
+
 // hijacker wraps the connection in a deadlineConn when gorilla/websocket takes it over
 // from net/http.
 type hijacker struct {

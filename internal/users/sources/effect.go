@@ -28,7 +28,8 @@ func (s *Sources) WarnOfRules(topics topic.Settings) {
 func (s *Sources) WithoutACL() (names []string) {
 	for _, m := range s.all() {
 		if source, ok := m.source.(*mosquittoSource); ok {
-			if _, open := source.files.Rules("", ""); open {
+			// A source that makes everybody anonymous is meant to be open.
+			if _, open := source.files.Rules("", ""); open && source.unlisted != unlistedAnonymous {
 				names = append(names, m.name)
 			}
 		}

@@ -59,6 +59,9 @@ func (s *Sources) Explain(
 		if err != nil {
 			return false, "", fmt.Errorf("source %q: %w", m.name, err)
 		}
+		if source, ok := m.source.(*mosquittoSource); ok && source.listeners != nil {
+			why += fmt.Sprintf("; that source serves only the listeners %q", source.listeners)
+		}
 		if afterCluster {
 			may, why = cluster.ExplainCeiling(q, may, why)
 		}

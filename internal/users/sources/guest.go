@@ -10,7 +10,7 @@ import (
 // then decides only because the cluster has no such user, or no longer has.
 func withGuest(l *Login, g *Grant) *Grant {
 	name := cmp.Or(g.User, l.User)
-	if l.Cluster == nil || g.Login != nil || name == "" {
+	if l.Cluster == nil || g.Login != nil || name == "" || g.Anonymous {
 		return g
 	}
 

@@ -21,12 +21,16 @@ type mosquittoTable struct {
 
 	// Which users the source takes although the password file lacks them; default: none.
 	UnlistedUsers string `toml:"unlisted-users"`
+
+	// The source is asked only for the clients of these listeners; default: for all.
+	Listeners []string `toml:"listeners"`
 }
 
 // Values of UnlistedUsers.
 const (
 	unlistedCertified = "certified" // those that have proven their name with a certificate
 	unlistedAll       = "all"       // whatever name a client sends, with any password
+	unlistedAnonymous = "anonymous" // the same, but the client then has no name
 )
 
 // mosquittoSource checks logins against Mosquitto's password file and ACL file. Changes of the
@@ -36,19 +40,27 @@ type mosquittoSource struct {
 	version   mosquitto.Version
 	anonymous bool
 	unlisted  string
+	listeners []string // nil: all
 }
 
 func newMosquitto(t *table, c *mosquittoTable) (_ Source, err error) {
-	if c.UnlistedUsers != "" && c.UnlistedUsers != unlistedCertified && c.UnlistedUsers != unlistedAll {
-		return nil, t.fail("unlisted-users", "want %q or %q", unlistedCertified, unlistedAll)
+	takesAnyName := c.UnlistedUsers == unlistedAll || c.UnlistedUsers == unlistedAnonymous
+	if c.UnlistedUsers != "" && c.UnlistedUsers != unlistedCertified && !takesAnyName {
+		return nil, t.fail("unlisted-users", "want %q, %q or %q", unlistedCertified, unlistedAll, unlistedAnonymous)
 	}
-	if c.UnlistedUsers != "" && c.ACLFile == "" {
-		return nil, t.fail("unlisted-users", "needs acl-file, or these users could do everything")
+	if c.UnlistedUsers != "" && c.ACLFile == "" && c.Listeners == nil {
+		return nil, t.fail("unlisted-users", "needs acl-file, or these users could do everything on every listener")
 	}
-	if c.UnlistedUsers == unlistedAll && c.PasswordFile != "" {
+	if takesAnyName && c.PasswordFile != "" {
 		return nil, t.fail("unlisted-users",
 			"%q would give everybody the rights of a user who is removed from password-file; set only one of the two",
-			unlistedAll)
+			c.UnlistedUsers)
+	}
+	if c.UnlistedUsers == unlistedAnonymous && !c.AllowAnonymous {
+		return nil, t.fail("unlisted-users", "%q needs allow-anonymous = true", unlistedAnonymous)
+	}
+	if err := users.CheckListenerNames(c.Listeners); err != nil {
+		return nil, t.fail("listeners", "%w", err)
 	}
 	if c.PasswordFile == "" && c.UnlistedUsers == "" {
 		return nil, t.fail("password-file", "want the path of Mosquitto's password_file, or set unlisted-users")
@@ -60,7 +72,23 @@ func newMosquitto(t *table, c *mosquittoTable) (_ Source, err error) {
 	if err != nil {
 		return nil, t.fail("type", "%w", err)
 	}
-	return &mosquittoSource{files, c.Version, c.AllowAnonymous, c.UnlistedUsers}, nil
+	return &mosquittoSource{files, c.Version, c.AllowAnonymous, c.UnlistedUsers, c.Listeners}, nil
+}
+
+// serves reports whether the source is asked for the clients of a listener.
+func (m *managed) serves(listener string) bool {
+	source, ok := m.source.(*mosquittoSource)
+	return !ok || source.listeners == nil || slices.Contains(source.listeners, listener)
+}
+
+// Listeners returns the names of listeners that the sources are limited to.
+func (s *Sources) Listeners() (names []string) {
+	for _, m := range s.all() {
+		if source, ok := m.source.(*mosquittoSource); ok {
+			names = append(names, source.listeners...)
+		}
+	}
+	return names
 }
 
 // Rights implements Directory.
@@ -86,10 +114,14 @@ func (m *mosquittoSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 // client's password was verified earlier against proven, which is nil if no password was needed. A
 // user in the file who has shown a certificate needs no password.
 func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, error) {
+	if m.unlisted == unlistedAnonymous && !l.NeedsUser {
+		rules, open := m.files.Rules("", l.ClientID)
+		return &Grant{Rules: rules, Superuser: open, Anonymous: true}, nil
+	}
 	h, listed, known := m.files.User(l.User)
 
 	// A client that names an authentication method expects its credentials to be checked.
-	takesUnlisted := m.unlisted == unlistedAll && !l.NeedsUser || m.unlisted != "" && l.Certified
+	takesUnlisted := m.unlisted == unlistedAll && !l.NeedsUser || m.takesCertified() && l.Certified
 	switch {
 	case l.User == "" && !m.anonymous, l.User != "" && !listed && !takesUnlisted:
 		return nil, ErrUnknown
@@ -98,6 +130,10 @@ func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, err
 	}
 	rules, open := m.files.Rules(l.User, l.ClientID)
 	return &Grant{Rules: rules, Superuser: open, hash: proven}, nil
+}
+
+func (m *mosquittoSource) takesCertified() bool {
+	return m.unlisted == unlistedCertified || m.unlisted == unlistedAll
 }
 
 // MosquittoRules returns a client's rules in the ACL file of a source, or nil if there is no such source.
@@ -128,7 +164,7 @@ func (s *Sources) MosquittoUsers() (names []string) {
 func (s *Sources) TakeAllCertified() bool {
 	return slices.ContainsFunc(s.all(), func(m *managed) bool {
 		source, ok := m.source.(*mosquittoSource)
-		return ok && source.unlisted != ""
+		return ok && source.unlisted != "" && source.listeners == nil
 	})
 }
 
@@ -161,7 +197,10 @@ func (s *Sources) withAccount(m *managed, l *Login, g *Grant) *Grant {
 	}
 	a := &Account{
 		sources: s, source: m.name, hash: g.hash,
-		login: Login{ClientID: l.ClientID, User: l.User, Certified: l.Certified, Address: l.Address},
+		login: Login{ClientID: l.ClientID, User: l.User, Certified: l.Certified, Listener: l.Listener},
+	}
+	if g.Anonymous {
+		a.login.User = ""
 	}
 	a.Live = func(string) *users.Rules { return a.current().rules }
 	nothing, _ := users.NewRules(nil, false)
@@ -186,7 +225,7 @@ func (a *Account) current() *rights {
 			if err == nil {
 				g, err = m.complete(g)
 			}
-			r.stands = err == nil
+			r.stands = err == nil && m.serves(a.login.Listener)
 			if r.stands {
 				r.source = l
 				r.rules, _ = users.NewRules(g.Rules, !g.Closed) // complete has checked them

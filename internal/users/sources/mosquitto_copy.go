@@ -24,6 +24,11 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 		return false, nil
 	}
 
+	if other := s.guardsOtherListeners(m); other != nil {
+		return true, fmt.Errorf("sources %q and %q serve different listeners, but a user of the cluster may use all; "+
+			"keep the sources, or replace their key listeners by access rules", m.name, other.name)
+	}
+
 	rules, open := source.rulesOfAnyClient(name)
 	if open {
 		u.Superuser = true
@@ -48,6 +53,22 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 	return true, nil
 }
 
+// guardsOtherListeners returns a source of Mosquitto's that limits the clients of other listeners than
+// the given one does, or nil.
+func (s *Sources) guardsOtherListeners(given *managed) *managed {
+	own := given.source.(*mosquittoSource).listeners
+	for _, m := range s.all() {
+		other, ok := m.source.(*mosquittoSource)
+		if !ok || slices.Equal(other.listeners, own) {
+			continue
+		}
+		if _, open := other.files.Rules("", ""); !open || other.unlisted != unlistedAnonymous {
+			return m
+		}
+	}
+	return nil
+}
+
 // rulesOfAnyClient returns a user's rules with %c for the client ID. Without an ACL file, open is true.
 func (m *mosquittoSource) rulesOfAnyClient(user string) (rules []users.Rule, open bool) {
 	client := rand.Text() // no filter contains it
@@ -64,7 +85,7 @@ func (s *Sources) mosquittoOf(name string) (*managed, *mosquittoSource) {
 	for _, certified := range []bool{false, true} {
 		for _, m := range s.all() {
 			source, ok := m.source.(*mosquittoSource)
-			if !ok {
+			if !ok || source.unlisted == unlistedAnonymous {
 				continue
 			}
 			if _, err := source.recheck(&Login{User: name, Certified: certified}, nil); !errors.Is(err, ErrUnknown) {

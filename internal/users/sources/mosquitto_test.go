@@ -64,7 +64,7 @@ func TestMistakesInMosquittosFiles(t *testing.T) {
 	passwords, acl := write(t, "passwords", ""), write(t, "acl", "topic a\ntopics b\n")
 	for text, want := range map[string]string{
 		"":                       ":1: source: password-file: want the path",
-		"unlisted-users = 'yes'": `want "certified" or "all"`,
+		"unlisted-users = 'yes'": `want "certified", "all" or "anonymous"`,
 		"unlisted-users = 'all'": "needs acl-file",
 		"unlisted-users = 'all'\nacl-file = 'a'\npassword-file = 'p'":     "only one of the two",
 		"password-file = '" + passwords + "'\nversion = '3'\n":            `:4: source: version: want "2.0" or "2.1"`,

@@ -67,8 +67,13 @@ func (s *Sources) TakeUnproven(user string) bool {
 		if !ok {
 			continue
 		}
-		if _, listed, _ := source.files.User(user); listed || source.unlisted == unlistedAll {
-			return !listed // no later source is asked
+
+		_, listed, _ := source.files.User(user)
+		switch {
+		case !listed && source.unlisted == unlistedAll:
+			return true
+		case listed && source.listeners == nil:
+			return false // no later source is asked
 		}
 	}
 	return false
@@ -92,6 +97,9 @@ func (s *Sources) MosquittoRights() (text []byte) {
 	for _, m := range s.all() {
 		if source, ok := m.source.(*mosquittoSource); ok {
 			text = fmt.Appendf(text, "%t %q %x\n", m.allow, source.unlisted, source.files.Digest())
+			if source.listeners != nil { // other sources keep the digest that they have in earlier releases
+				text = fmt.Appendf(text, "%v\n", source.listeners)
+			}
 		}
 	}
 	return text

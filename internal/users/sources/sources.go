@@ -76,6 +76,7 @@ type Login struct {
 	Certified bool   // User comes from a client certificate
 	NeedsUser bool   // the login must not be anonymous, since the client has named an authentication method
 	Address   netip.Addr
+	Listener  string // the name of the client's listener; may be ""
 	Password  []byte
 	// Verify checks the password against a hash; see users.Store.Verify.
 	Verify func(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) error
@@ -106,6 +107,7 @@ func (l *Login) verify(ctx context.Context, h *passwords.Hash, known bool) error
 // Grant is a source's permission to log in, with the client's rights. It is read-only.
 type Grant struct {
 	User      string       // the client's user name according to the source; "" means Login.User
+	Anonymous bool         // the client has no user, whatever name it has sent
 	Superuser bool         // may do everything, whatever the rules say
 	Rules     []users.Rule // the first rule that matches decides
 	Closed    bool         // an action that no rule matches is denied, whatever the source's default is
@@ -184,7 +186,7 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 	undecided := false  // a source may know the token after it has fetched its keys
 	list := s.all()
 	for i, m := range list {
-		if m.ignores(l) {
+		if m.ignores(l) || !m.serves(l.Listener) {
 			continue
 		}
 		among := len(list) - i

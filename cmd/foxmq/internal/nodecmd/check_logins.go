@@ -30,7 +30,7 @@ func checkAccess(o *foxmq.Options) (admitted, error) {
 	if err != nil {
 		return admitsSomebody, err
 	}
-	if certified := o.TLSUsernameFromCert && (o.MQTTS || o.QUIC); o.AllowAnonymousLogin || certified {
+	if o.AllowAnonymousLogin || o.CertifiesUsers() {
 		return admitsSomebody, nil
 	}
 

@@ -217,7 +217,7 @@ func findLeftovers(path, user string) (left leftovers) {
 	// The setting unlisted-names concerns only the names that no source takes.
 	refusesUnlisted := settings.UnlistedNames == "refuse"
 	sourceTakes := others.TakeAllCertified() || slices.Contains(others.MosquittoUsers(), user)
-	isCertified := settings.TLSUsernameFromCert && (settings.MQTTS || settings.QUIC) || store.TrustsName(user)
+	isCertified := settings.CertifiesUsers() || store.TrustsName(user)
 	left.canLogIn = isCertified && (sourceTakes || !refusesUnlisted) || others.TakeUnproven(user)
 
 	left.noUsers = store.Users() == 0
