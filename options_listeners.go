@@ -29,6 +29,10 @@ type Listener struct {
 	// MaxConnections limits this listener's open connections; 0: only the node's limit applies.
 	MaxConnections int `flag:"max-connections" from:"0" to:"1073741824"`
 
+	// ServerReference is the address at which MQTT 5 clients reach this listener. Other nodes refer
+	// only the clients of their listener with the same name to it.
+	ServerReference string `flag:"server-reference" is:"server"`
+
 	// PEM files with certificates, and one key for each. A client gets the first one that has the
 	// name it has dialed and a key it can use. Default: the node's certificate.
 	TLSCertFiles []string `flag:"tls-cert-file" is:"files"`

@@ -44,10 +44,11 @@ var kinds = map[string]kind{
 
 // Spec describes one listener. It has the fields of foxmq.Listener, which explains them.
 type Spec struct {
-	Name           string
-	Kind           string
-	Address        string
-	MaxConnections int
+	Name            string
+	Kind            string
+	Address         string
+	MaxConnections  int
+	ServerReference string
 
 	TLSCertFiles []string
 	TLSKeyFiles  []string
