@@ -384,10 +384,10 @@ type Options struct {
 	MaxTopicAliases int `flag:"max-topic-aliases" group:"Limits on messages" live:"new" default:"32" from:"1" to:"65535" help:"maximum topic aliases of one client in each direction"`
 
 	// How many messages and bytes may be queued for one connected client. When the queue is full, a
-	// further message at QoS 0 is dropped, and one at QoS 1 or 2 closes the connection. The limit
-	// for what a persistent session stores is separate: the cluster's session_waiting.
-	MaxQueuedMessages int `flag:"max-queued-messages" group:"Limits on messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for delivery to one client"`
-	MaxQueuedBytes    int `flag:"max-queued-bytes" group:"Limits on messages" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one client; when the queue is full, QoS 0 is dropped and QoS 1 or 2 closes the connection"`
+	// further message at QoS 0 is dropped, and one at QoS 1 or 2 closes the connection. An offline
+	// client keeps what the cluster's limits session_waiting and session_waiting_bytes allow.
+	MaxQueuedMessages int `flag:"max-queued-messages" group:"Limits on messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for one connected client; an offline client keeps session_waiting of --limits"`
+	MaxQueuedBytes    int `flag:"max-queued-bytes" group:"Limits on messages" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one connected client; an offline client keeps session_waiting_bytes of --limits"`
 
 	// How many bytes may be queued for all clients together; a message for several clients counts
 	// once. Near this limit, a message is queued only if the client's user has little queued, or if

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"go.uber.org/zap"
@@ -157,10 +158,25 @@ func (o *Options) idleClusterLimits(id *identity.Identity, asked limit.Values) (
 		return nil
 	}
 
+	usual := defaultOptions()
 	connections := cmp.Or(asked[limit.Connections], limit.Defaults.Get(limit.Connections))
-	f.addIf(o.MaxConnections != defaultOptions().MaxConnections && int64(o.MaxConnections) > connections,
+	f.addIf(o.MaxConnections != usual.MaxConnections && int64(o.MaxConnections) > connections,
 		fmt.Sprintf("max-connections cannot be reached, since the cluster's limit connections is %d", connections),
 		"raise connections in [limits] on all members, or lower max-connections")
+
+	// Mosquitto has one limit for connected and offline clients, under these names. Whoever has changed
+	// the cluster's limit knows the difference.
+	onlyConnected := func(name string, isRaised bool, offline limit.Limit, kept string) {
+		isDefault := asked[offline] == 0 || asked[offline] == limit.Defaults.Get(offline)
+		f.addIf(isRaised && isDefault,
+			fmt.Sprintf("%s is only for connected clients; an offline client still keeps %s", name, kept),
+			fmt.Sprintf("raise %v in [limits] of %s too, on all members", offline, config.SettingsFile))
+	}
+	onlyConnected("max-queued-messages", o.MaxQueuedMessages > usual.MaxQueuedMessages,
+		limit.SessionWaiting, strconv.Itoa(limit.Defaults.Queue))
+	onlyConnected("max-queued-bytes", o.MaxQueuedBytes > usual.MaxQueuedBytes,
+		limit.SessionWaitingBytes, config.FormatSize(limit.Defaults.QueueBytes))
+
 	return append(f, capacity.Unreachable(asked)...)
 }
 

@@ -103,8 +103,8 @@ var unreachable = map[string]string{
 	"max-topic-levels":            "--max-topic-levels 50 --max-topic-length 20",
 	"max-subscriptions":           "--max-subscriptions 5000000",
 	"max-publish-rate":            "--max-publish-rate 1000 --max-publish-bytes 100",
-	"max-queued-messages":         "--max-queued-messages 1000000",
-	"max-queued-bytes":            "--max-queued-bytes 2GiB",
+	"max-queued-messages":         "--max-queued-messages 1000000 --limits session_waiting=100000",
+	"max-queued-bytes":            "--max-queued-bytes 2GiB --limits session_waiting_bytes=64MiB",
 	"keep-stream":                 "--keep-stream 7d,2GiB --max-disk 1GiB",
 	"sync-interval":               "--sync-interval 200ms --linger 500ms",
 }
@@ -344,4 +344,22 @@ func TestCheckNoticesDataThatStopsAStart(t *testing.T) {
 			t.Errorf("%s: %v", file, err)
 		}
 	}
+}
+
+func TestARaisedQueueLimitNamesThatOfOfflineClients(t *testing.T) {
+	for args, want := range map[string]string{
+		"--max-queued-messages 200000": "an offline client still keeps 65536; raise session_waiting in [limits]",
+		"--max-queued-bytes 128MiB":    "an offline client still keeps 32MiB; raise session_waiting_bytes in [limits]",
+
+		"--max-queued-messages 200000 --limits session_waiting_bytes=64MiB": "raise session_waiting in",
+		"--max-queued-messages 70000 --limits session_waiting=70000":        "",
+		"--max-queued-bytes 128MiB --limits session_waiting_bytes=128MiB":   "",
+		"--max-queued-messages 1000 --max-queued-bytes 16MiB":               "",
+	} {
+		idleCase{args: args}.expect(t, want)
+	}
+
+	inFile := []string{"foxmq.toml=max-queued-messages = 70000\n[limits]\nsession_waiting = 70000"}
+	idleCase{files: inFile}.expect(t, "")
+	idleCase{args: "--max-queued-messages 200000", follower: true}.expect(t, "") // it does not know the limits yet
 }
