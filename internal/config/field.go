@@ -21,7 +21,7 @@ func (f *field) name() string { return f.tag.Get("flag") }
 func (f *field) Set(s string) error {
 	v, err := f.parse(s)
 	if err != nil {
-		return err
+		return onValue(err, f.name(), s)
 	}
 	f.value.Set(reflect.ValueOf(v).Convert(f.value.Type()))
 	if f.value.IsZero() && f.hasOff() {

@@ -92,7 +92,7 @@ func MergeText(flags *pflag.FlagSet, path string, data []byte) error {
 func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 	var settings map[string]any
 	if err := tomlfile.Decode(path, data, &settings); err != nil {
-		return err
+		return onSyntax(err, data)
 	}
 	lines := tomlfile.Lines(data)
 	delete(settings, SourcesKey)
@@ -113,12 +113,13 @@ func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 func mergeSetting(flags *pflag.FlagSet, path, key string, v any) error {
 	f := flags.Lookup(key)
 	if f == nil {
-		return hint.OnTypo(hint.With(fmt.Errorf("unknown key %q", key), helpHint), "", key, names(flags))
+		return OnUnknown(hint.With(fmt.Errorf("unknown key %q", key), helpHint), key, names(flags), asKey)
 	}
 	switch v.(type) {
 	case string, bool, int64:
 	default:
-		return fmt.Errorf("%s: want a string, a number or a boolean", key)
+		err := fmt.Errorf("%s: want a string, a number or a boolean", key)
+		return OnUnknown(err, key, nil, asKey) // a table such as [log] is a guess, too
 	}
 	if f.Changed {
 		return nil
@@ -157,8 +158,9 @@ var injected = regexp.MustCompile(`^[^=]*_SERVICE_(HOST|PORT)|^[^=]*_PORT_\d+_(T
 // UnknownVariables returns an error for each environment variable that starts with FOXMQ_ but
 // belongs to no known setting. The known settings are the flags and the flag names in others.
 func UnknownVariables(flags *pflag.FlagSet, environ []string, others ...string) (errs []error) {
+	known := append(names(flags), others...)
 	read := []string{"LOG"} // package logging reads FOXMQ_LOG
-	for _, flag := range append(names(flags), others...) {
+	for _, flag := range known {
 		read = append(read, strings.TrimPrefix(Variable(flag), variablePrefix))
 	}
 	for _, entry := range environ {
@@ -166,7 +168,7 @@ func UnknownVariables(flags *pflag.FlagSet, environ []string, others ...string) 
 		typed, ours := strings.CutPrefix(name, variablePrefix)
 		if ours && value != "" && !slices.Contains(read, typed) && !injected.MatchString(entry) {
 			err := hint.With(errors.New(name+": nothing reads this variable"), helpHint)
-			errs = append(errs, hint.OnTypo(err, variablePrefix, typed, read))
+			errs = append(errs, OnUnknown(err, typed, known, Variable))
 		}
 	}
 	return errs

@@ -22,9 +22,9 @@ func TestVariablesThatNothingReads(t *testing.T) {
 		"FOXMQ_PORT=tcp://10.0.0.1:1883":    "",
 		"FOXMQ_PORT_1883_TCP_ADDR=10.0.0.1": "",
 
-		"FOXMQ_MQTT_PORT=1883": "FOXMQ_MQTT_PORT: nothing reads this variable; foxmq run --help lists the settings",
-		"FOXMQ_COUNTS=9":       "FOXMQ_COUNTS: nothing reads this variable; did you mean FOXMQ_COUNT?",
-		"FOXMQ_WIAT=90=tcp":    "FOXMQ_WIAT: nothing reads this variable; did you mean FOXMQ_WAIT?",
+		"FOXMQ_COLOUR=red":  "FOXMQ_COLOUR: nothing reads this variable; foxmq run --help lists the settings",
+		"FOXMQ_COUNTS=9":    "FOXMQ_COUNTS: nothing reads this variable; did you mean FOXMQ_COUNT?",
+		"FOXMQ_WIAT=90=tcp": "FOXMQ_WIAT: nothing reads this variable; did you mean FOXMQ_WAIT?",
 	} {
 		got := ""
 		for _, err := range UnknownVariables(flags, []string{entry}, "server") {

@@ -60,7 +60,7 @@ func closest(typed string, words []string) string {
 	typed = strings.ToLower(typed)
 	best, least := "", min((len(typed)+2)/3, 3)+1
 	for _, word := range words {
-		d := distance(typed, strings.ToLower(word))
+		d := Distance(typed, strings.ToLower(word))
 		if len(typed) > 2 && strings.HasPrefix(word, typed) {
 			d = min(d, 1)
 		}
@@ -74,9 +74,9 @@ func closest(typed string, words []string) string {
 	return best
 }
 
-// distance returns the Levenshtein distance: how many letters must be inserted, deleted or changed
+// Distance returns the Levenshtein distance: how many letters must be inserted, deleted or changed
 // to turn a into b.
-func distance(a, b string) int {
+func Distance(a, b string) int {
 	row := make([]int, len(b)+1) // distances from the prefix of a read so far to each prefix of b
 	for j := range row {
 		row[j] = j
