@@ -20,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/child"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/cmdline"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/exit"
+	"github.com/foxmq/foxmq/cmd/foxmq/internal/nodeconfig"
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
@@ -98,6 +99,7 @@ func NewDev() *cobra.Command {
 		"first UDP `port` for traffic between the nodes; ports in use are skipped")
 	cmd.Flags().BoolVarP(&d.verbose, "verbose", "v", false, "show the nodes' full logs, not only warnings")
 	cmd.Flags().AddFlagSet(settings.flags)
+	cmd.SetFlagErrorFunc(nodeconfig.WrongFlag)
 	return cmd
 }
 

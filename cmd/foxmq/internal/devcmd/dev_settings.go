@@ -18,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/nodeconfig"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/procmem"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // devDefaults holds the defaults of foxmq dev that differ from those of foxmq run. In addition, all
@@ -68,6 +69,7 @@ func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 	}
 	for _, err := range nodeconfig.UnusedVariables(s.flags) {
 		fmt.Fprintln(d.err, "foxmq: warning:", err)
+		fmt.Fprintln(d.err, "foxmq: hint:", hint.Of(err))
 	}
 	getenv := func(name string) string {
 		if slices.Contains(ignored, name) || name == "SECRET_KEY" {

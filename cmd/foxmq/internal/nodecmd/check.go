@@ -54,7 +54,7 @@ change it.`
 		}
 		_, levelErr := logging.FromEnvironment(os.Getenv)
 
-		admits, nodeErr := checkNode(cmd.Context(), &o, idleOnThisMachine(&o, settings), warnings)
+		admits, nodeErr := checkNode(cmd.Context(), &o, idleOnThisMachine(&o, settings, cmd.Flags()), warnings)
 		admits.warn(o.Dir, logging.Zap(o.Logger))
 		warnOfUnreadable(cmd.Context(), &o, warnings)
 		err = errors.Join(err, levelErr, nodeErr)
@@ -65,6 +65,8 @@ change it.`
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().AddFlagSet(settings)
+	nodeconfig.AcceptOriginalFlags(cmd.Flags())
+	cmd.SetFlagErrorFunc(nodeconfig.WrongFlag)
 	return cmd
 }
 

@@ -64,7 +64,7 @@ func NewRun() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for _, err := range idleOnThisMachine(&o, settings) {
+		for _, err := range idleOnThisMachine(&o, settings, cmd.Flags()) {
 			log.Warn(err.Error(), zap.String("hint", hint.Of(err)))
 		}
 		admits, err := checkAccess(&o)
@@ -109,6 +109,8 @@ func NewRun() *cobra.Command {
 		}
 	})
 	cmd.Flags().AddFlagSet(settings)
+	nodeconfig.AcceptOriginalFlags(cmd.Flags())
+	cmd.SetFlagErrorFunc(nodeconfig.WrongFlag)
 	cmd.Flags().BoolVar(&untilEOF, "until-eof", false, "stop when standard input ends")
 	cmd.Flags().Lookup("until-eof").Hidden = true
 	return cmd
@@ -132,8 +134,8 @@ func checkJoin(settings *pflag.FlagSet, args []string) error {
 
 // idleOnThisMachine is idleSettings for a node that runs here. The service and the images give a data
 // directory of their own, which the operator who edits foxmq.toml does not see.
-func idleOnThisMachine(o *foxmq.Options, settings *pflag.FlagSet) []error {
-	errs := idleSettings(o, settings)
+func idleOnThisMachine(o *foxmq.Options, settings, flags *pflag.FlagSet) []error {
+	errs := append(nodeconfig.IgnoredOriginals(o, flags), idleSettings(o, settings)...)
 
 	inFile := config.Lookup(func(string) string { return "" }, o.Dir, "data-dir")
 	if inFile != "" && o.DataDir != "" && filepath.Clean(inFile) != filepath.Clean(o.DataDir) {

@@ -3,10 +3,13 @@
 package nodeconfig
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/foxmq/foxmq"
@@ -29,6 +32,7 @@ func Complete(o *foxmq.Options, settings *pflag.FlagSet, args []string) error {
 	o.SourcesFile = filepath.Join(o.Dir, config.SettingsFile)
 	err := config.Merge(settings, Getenv, o.SourcesFile)
 	o.AdminFallback = !settings.Changed("admin-addr")
+	takeOriginalKeyFile(o)
 	return errors.Join(err, o.Validate())
 }
 
@@ -48,6 +52,26 @@ func UnusedVariables(settings *pflag.FlagSet) []error {
 	return config.UnknownVariables(settings, os.Environ(),
 		"claim-name", "claim-token", "server", "username", "password", "cafile", "timeout", "live",
 		"admin", "admin-ca-file")
+}
+
+// WrongFlag explains an error from parsing the flags of a command that takes all settings of a node.
+func WrongFlag(cmd *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return err
+	}
+
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			names = append(names, f.Name)
+		}
+	})
+
+	// After a single dash, pflag takes -port for -p with more letters.
+	typed := cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName())
+	typed, _, _ = strings.Cut(typed, "=")
+	return config.OnUnknown(err, strings.TrimRight(typed, "0123456789"), names, config.AsFlag)
 }
 
 // LoadIdentity loads the identity of the node with these options. With lookOnly it creates
