@@ -66,6 +66,7 @@ func run(ctx context.Context, args []string, std stdio) int {
 func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	root = cmdline.NewGroup("foxmq", "An MQTT broker that runs as a cluster without a leader")
 	addCommands(root)
+	acceptOriginalLogFlag(root)
 	addExamples(root)
 	root.SetHelpFunc(cmdline.PrintHelp)
 

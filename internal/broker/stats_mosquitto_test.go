@@ -127,9 +127,6 @@ func TestMosquittosStatisticsKeepTheHookForExpiredSessions(t *testing.T) {
 }
 
 func TestMosquittosStatisticsCountWhatAnOfflineClientLoses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("fills a session")
-	}
 	play(t, likeMosquitto(), func(k *kit) {
 		k.sleeper("a", 3600)
 		p := k.join("client", mqtt.V5, silent)

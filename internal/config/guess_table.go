@@ -161,7 +161,7 @@ var guesses = []guess{
 	{
 		"bridge* connection addresses topic remote_* local_clientid local_username local_password " +
 			"local_cleansession cleansession try_private start_type round_robin notification* keepalive_interval " +
-			"restart_timeout",
+			"restart_timeout threshold",
 		"foxmq bridge apply sets up the bridges of bridges.toml" + orImport,
 	},
 
