@@ -302,11 +302,11 @@ type Options struct {
 	// all nodes the same filters.
 	KeepStreamExcept []string `flag:"keep-stream-except" group:"Topics and history" is:"filters" like:"camera/#,private/#" help:"topic filters, separated by commas, whose payloads are left out of the history"`
 
-	// How often the node publishes its statistics on the topics below $SYS. 0: never.
+	// How often the node publishes its $SYS topics. 0: never.
 	SysInterval time.Duration `flag:"sys-interval" group:"Topics and history" default:"10s" from:"0" to:"1h" help:"how often to publish statistics on the $SYS topics; 0: never"`
 
-	// Add the statistics that Mosquitto has below $SYS/broker/, such as load/messages/received/1min.
-	MosquittoStatistics bool `flag:"mosquitto-statistics" group:"Topics and history" needs:"sys-interval" help:"add Mosquitto's statistics to the $SYS topics, under its names"`
+	// Add Mosquitto's statistics, such as load averages, to the $SYS topics.
+	MosquittoStatistics bool `flag:"mosquitto-statistics" group:"Topics and history" needs:"sys-interval" help:"add Mosquitto's statistics to the $SYS topics"`
 
 	// The address at which MQTT 5 clients reach this node. Nodes that have this setting redirect
 	// clients to each other when they are near their limits or are being drained (foxmq drain).
@@ -383,9 +383,9 @@ type Options struct {
 	// replaces the topic in a PUBLISH.
 	MaxTopicAliases int `flag:"max-topic-aliases" group:"Limits on messages" live:"new" default:"32" from:"1" to:"65535" help:"maximum topic aliases of one client in each direction"`
 
-	// How many messages and bytes may be queued for one connected client. When the queue is full, a
-	// further message at QoS 0 is dropped, and one at QoS 1 or 2 closes the connection. An offline
-	// client keeps what the cluster's limits session_waiting and session_waiting_bytes allow.
+	// How many messages and bytes may be queued for one connected client. Beyond that, QoS 0 is
+	// dropped, and QoS 1 or 2 closes the connection. An offline client keeps what the cluster's limits
+	// session_waiting and session_waiting_bytes allow.
 	MaxQueuedMessages int `flag:"max-queued-messages" group:"Limits on messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for one connected client; an offline client keeps session_waiting of --limits"`
 	MaxQueuedBytes    int `flag:"max-queued-bytes" group:"Limits on messages" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one connected client; an offline client keeps session_waiting_bytes of --limits"`
 
