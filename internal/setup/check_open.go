@@ -26,11 +26,15 @@ func (s *site) openings(h *host, contents map[string][]byte) (all []finding) {
 
 	if text, exists := contents[config.SettingsFile]; exists {
 		settings, _ := s.readSettings(h.file(config.SettingsFile), text)
-		for _, l := range mqttListeners {
-			if addr, _ := settings.address(l); !l.isTLS && settings.listens(l) && !isLoopback(addr) {
-				add(config.SettingsFile, l.addr+" has no TLS, so its clients send passwords in clear text",
-					"once they use TLS, set "+l.offSetting())
+		for _, l := range settings.clientListeners() {
+			if !l.hasTLS() && !l.isLocal() {
+				add(config.SettingsFile, l.String()+" has no TLS, so its clients send passwords in clear text",
+					"once they use TLS, "+l.howToClose())
 			}
+		}
+		for _, l := range openListeners(settings, text) {
+			add(config.SettingsFile, "a [[source]] admits the clients of "+l.String()+" without a password",
+				"unless that is meant, let the source's key listeners name only listeners on 127.0.0.1")
 		}
 		if settings.isOn("allow-anonymous-login") {
 			add(config.SettingsFile, "allow-anonymous-login admits clients without a password",
@@ -49,10 +53,40 @@ func (s *site) openings(h *host, contents map[string][]byte) (all []finding) {
 	return all
 }
 
-// offSetting returns the line of foxmq.toml that turns a listener off.
-func (l listener) offSetting() string {
-	if l.toggle != "" {
-		return l.toggle + " = false"
+// openListeners returns the listeners on which a [[source]] lets in clients of other machines without a
+// password or a certificate. The node's own check warns of access rules that do.
+func openListeners(settings inForce, text []byte) (all []clientListener) {
+	var document map[string]any
+	_ = tomlfile.Decode(config.SettingsFile, withoutMark(text), &document) // a broken file opens nothing
+	sources, _ := document[config.SourcesKey].([]any)
+
+	for _, l := range settings.clientListeners() {
+		opens := func(source any) bool { return admitsAnybody(source, l.name) }
+		isGuarded := l.needsCertificate || l.isLocal() && !l.hasProxies
+		if !isGuarded && slices.ContainsFunc(sources, opens) {
+			all = append(all, l)
+		}
 	}
-	return l.addr + ` = "off"`
+	return all
+}
+
+// admitsAnybody reports whether a decoded [[source]] asks the clients of a listener for no password.
+func admitsAnybody(source any, name string) bool {
+	table, _ := source.(map[string]any)
+	served, isLimited := table["listeners"].([]any)
+	if isLimited && !slices.Contains(served, any(name)) {
+		return false
+	}
+	return table["allow-anonymous"] == true || table["unlisted-users"] == "all"
+}
+
+// howToClose says how the operator turns a listener off.
+func (l clientListener) howToClose() string {
+	switch {
+	case l.table != "":
+		return "remove its table"
+	case l.flags.toggle != "":
+		return "set " + l.flags.toggle + " = false"
+	}
+	return "set " + l.flags.addr + ` = "off"`
 }

@@ -17,7 +17,7 @@ import (
 
 // reference is a value in a foxmq.toml that names a file, or a variable with a secret.
 type reference struct {
-	key   string // with the tables above it, as in source[0].secret.file
+	key   string // with the tables above it, as in source[0].secret.file or listener[1].tls-key-file[0]
 	value string
 }
 
@@ -44,7 +44,7 @@ func appendReferences(all []reference, key string, value any) []reference {
 			all = appendReferences(all, fmt.Sprintf("%s[%d]", key, i), element)
 		}
 	case string:
-		if value != "" && matchesAny(key, "*-file", "*.file", "*.variable") {
+		if value != "" && matchesAny(key, "*-file", `*-file\[*]`, "*.file", "*.variable") {
 			all = append(all, reference{key, value})
 		}
 	}

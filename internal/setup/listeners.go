@@ -10,33 +10,34 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/listener"
 )
 
 // plainScheme begins the address of an admin listener without TLS.
 const plainScheme = "http://"
 
-// listener names the settings of one of a node's listeners.
-type listener struct {
+// flagListener names the settings of a listener that a node has without a [[listener]] table.
+type flagListener struct {
 	addr    string
 	toggle  string // "" if the address alone decides
-	scheme  string // in the URL of an MQTT listener
-	isTLS   bool   // it serves tls-cert-file to MQTT clients
+	kind    string // of a listener for MQTT clients
 	isExtra bool   // a host's own settings do not mention it
 }
 
 var (
-	adminListener   = listener{addr: "admin-addr"}
-	clusterListener = listener{addr: "cluster-addr"}
+	adminListener   = flagListener{addr: "admin-addr"}
+	clusterListener = flagListener{addr: "cluster-addr"}
+	mqttsListener   = flagListener{addr: "mqtts-addr", toggle: "mqtts", kind: listener.MQTTS}
 
 	// mqttListeners are in the order in which env prefers them.
-	mqttListeners = []listener{
-		{addr: "mqtts-addr", toggle: "mqtts", scheme: "mqtts", isTLS: true},
-		{addr: "secure-websockets-addr", toggle: "secure-websockets", scheme: "wss", isTLS: true, isExtra: true},
-		{addr: "quic-addr", toggle: "quic", scheme: "quic", isTLS: true, isExtra: true},
-		{addr: "mqtt-addr", scheme: "mqtt"},
-		{addr: "websockets-addr", toggle: "websockets", scheme: "ws", isExtra: true},
+	mqttListeners = []flagListener{
+		mqttsListener,
+		{addr: "secure-websockets-addr", toggle: "secure-websockets", kind: listener.SecureWebSockets, isExtra: true},
+		{addr: "quic-addr", toggle: "quic", kind: listener.QUIC, isExtra: true},
+		{addr: "mqtt-addr", kind: listener.MQTT},
+		{addr: "websockets-addr", toggle: "websockets", kind: listener.WebSockets, isExtra: true},
 	}
-	nodeListeners = append([]listener{adminListener, clusterListener}, mqttListeners...)
+	nodeListeners = append([]flagListener{adminListener, clusterListener}, mqttListeners...)
 )
 
 // inForce has the settings of a node, as that node reads them.
@@ -70,7 +71,7 @@ func (f inForce) text(key string) string { return f.Lookup(key).Value.String() }
 func (f inForce) isOn(key string) bool { return f.text(key) == "true" }
 
 // address returns where a listener would listen. The host is "off" if there is no address.
-func (f inForce) address(l listener) (host, port string) {
+func (f inForce) address(l flagListener) (host, port string) {
 	host, port, err := net.SplitHostPort(f.text(l.addr))
 	if err != nil {
 		return "off", ""
@@ -79,13 +80,16 @@ func (f inForce) address(l listener) (host, port string) {
 }
 
 // listens reports whether a listener is on, with a fixed port.
-func (f inForce) listens(l listener) bool {
+func (f inForce) listens(l flagListener) bool {
 	_, port := f.address(l)
-	return strings.Trim(port, "0") != "" && (l.toggle == "" || f.isOn(l.toggle))
+	return isFixedPort(port) && (l.toggle == "" || f.isOn(l.toggle))
 }
 
+// isExact reports whether 0.0.0.0 means only IPv4 for a listener, and :: only IPv6.
+func (f inForce) isExact(l flagListener) bool { return l.kind != "" && f.isOn("exact-addresses") }
+
 // reaches reports whether others can reach a listener by the host's name.
-func (f inForce) reaches(h *host, l listener) bool {
+func (f inForce) reaches(h *host, l flagListener) bool {
 	host, _ := f.address(l)
 	return f.listens(l) && (!isLoopback(host) || isLoopback(h.id))
 }
@@ -93,6 +97,8 @@ func (f inForce) reaches(h *host, l listener) bool {
 func (f inForce) hasAdminTLS() bool {
 	return f.isOn("admin-tls") || f.text("admin-tls-cert-file") != ""
 }
+
+func isFixedPort(port string) bool { return strings.Trim(port, "0") != "" }
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
@@ -116,17 +122,14 @@ type listeners struct {
 // listenersOf derives a host's addresses from its settings. It also returns them with an error.
 func (s *site) listenersOf(h *host) (listeners, error) {
 	settings, err := s.settingsOf(h)
-	addr := func(l listener) string {
-		_, port := settings.address(l)
-		return net.JoinHostPort(h.id, port)
-	}
+	_, port := settings.address(adminListener)
 
-	found := listeners{admin: addr(adminListener)}
+	found := listeners{admin: net.JoinHostPort(h.id, port)}
 	if !settings.hasAdminTLS() {
 		found.admin = plainScheme + found.admin
 	}
-	if i := slices.IndexFunc(mqttListeners, func(l listener) bool { return settings.reaches(h, l) }); i >= 0 {
-		found.mqtt = mqttListeners[i].scheme + "://" + addr(mqttListeners[i])
+	if l, exists := settings.listenerForCommands(h); exists {
+		found.mqtt = l.url(h)
 	}
 	return found, err
 }

@@ -56,17 +56,16 @@ func firstSettings() string {
 func (s *site) settingsText(h *host, common []byte) []byte {
 	given := tomlfile.Lines(common)
 	shared, _ := s.readSettings(commonSettings, common) // readCommon has reported its mistakes
-	own := slices.Concat(secureSettings, secretSettings, h.listenerSettings())
+	hasMQTTS := given["mqtts"] == 0 || shared.isOn("mqtts")
+	own := slices.Concat(secureSettings, secretSettings, h.listenerSettings(hasMQTTS && shared.isExact(mqttsListener)))
 
-	for _, l := range nodeListeners {
-		host, port := shared.address(l)
-		switch {
-		case !isWildcard(host) || !s.sharesMachine(h):
-		case given[l.addr] > 0:
-			common = replaceSetting(common, l.addr, addrSetting(l.addr, h.id, port))
-		case l.isExtra && shared.isOn(l.toggle):
-			own = append(own, addrSetting(l.addr, h.id, port))
-		}
+	if given["mqtts"]+given[mqttsListener.addr] == 0 && shared.displacesMQTTS() {
+		own = slices.DeleteFunc(own, func(line string) bool { return strings.HasPrefix(line, "mqtts") })
+	}
+	if s.sharesMachine(h) {
+		var added []string
+		common, added = h.narrowAddresses(common, shared)
+		own = append(own, added...)
 	}
 
 	if s.record.RequireTrust {
@@ -90,11 +89,39 @@ func (s *site) settingsText(h *host, common []byte) []byte {
 	return slices.Concat(text, []byte("\n"), common)
 }
 
-// replaceSetting puts another line in the place of a setting. All other lines keep their numbers.
-func replaceSetting(text []byte, key, line string) []byte {
+// narrowAddresses makes the listeners for all addresses listen only on the host's own, so that it can
+// share a machine. It returns the changed common text, and settings for the addresses that this lacks.
+func (h *host) narrowAddresses(common []byte, shared inForce) (_ []byte, added []string) {
+	given := tomlfile.Lines(common)
+	for _, l := range nodeListeners {
+		bind, port := shared.address(l)
+		isGiven := given[l.addr] > 0
+		switch {
+		case !isWildcard(bind), isGiven && shared.isExact(l) && !sharesVersion(bind, h.id):
+		case isGiven:
+			common = replaceSetting(common, given[l.addr], []string{l.addr}, addrSetting(l.addr, h.id, port))
+		case l.isExtra && shared.isOn(l.toggle):
+			added = append(added, addrSetting(l.addr, h.id, port))
+		}
+	}
+
+	// A listener for the other IP version stays, since it may have the same port as one for the host's.
+	for _, l := range shared.tables() {
+		bind, port, err := net.SplitHostPort(l.address)
+		if err == nil && isWildcard(bind) && sharesVersion(bind, h.id) {
+			key := []string{config.ListenersKey, "address"}
+			common = replaceSetting(common, given[l.table+".address"], key, addrSetting("address", h.id, port))
+		}
+	}
+	return common, added
+}
+
+// replaceSetting puts another line in the place of the setting that begins on a line with a key. All
+// other lines keep their numbers. A key within an inline table is not found.
+func replaceSetting(text []byte, first int, key []string, line string) []byte {
 	lines := bytes.SplitAfter(text, []byte("\n"))
 	for _, e := range tomlfile.Expressions(text) {
-		if slices.Equal(e.Path, []string{key}) {
+		if e.First == first && slices.Equal(e.Path, key) {
 			for i := e.First; i < e.Last; i++ {
 				lines[i] = []byte("\n")
 			}
@@ -107,7 +134,7 @@ func replaceSetting(text []byte, key, line string) []byte {
 const everywhere = "0.0.0.0"
 
 // listenerSettings returns the addresses that differ from a node's defaults.
-func (h *host) listenerSettings() []string {
+func (h *host) listenerSettings(isMQTTSExact bool) []string {
 	listen := everywhere
 	switch ip, _ := netip.ParseAddr(h.id); {
 	case ip.IsLoopback():
@@ -117,7 +144,9 @@ func (h *host) listenerSettings() []string {
 	}
 
 	lines := []string{addrSetting("admin-addr", listen, adminPort)}
-	if listen != everywhere {
+	if isMQTTSExact && isWildcard(listen) {
+		lines = append(lines, addrSetting("mqtts-addr", "", mqttsPort)) // for both IP versions, as in other sites
+	} else if listen != everywhere {
 		lines = append(lines, addrSetting("mqtts-addr", listen, mqttsPort))
 	}
 	if h.isMember() && (listen != everywhere || h.Port != 0) {

@@ -134,6 +134,21 @@ func TestSetupShowsAWarningOnce(t *testing.T) {
 	s.expect("secret for tokens is short")
 }
 
+func TestSetupWarnsOfATrustedListenerThatOthersReach(t *testing.T) {
+	const table = "[[listener]]\nname = 'open'\nkind = 'mqtts'\naddress = "
+	s := newCheckedSite(t)
+	s.write("common/users.toml", "[[access]]\naction = 'trust'\nlisteners = ['open']")
+	s.write("common/foxmq.toml", table+"':1884'")
+	if said := s.run(); !strings.Contains(said, "trusts everybody") {
+		t.Errorf("setup says %q", said)
+	}
+
+	s.write("common/foxmq.toml", table+"'127.0.0.1:1884'")
+	if said := s.run(); strings.Contains(said, "trusts everybody") {
+		t.Errorf("setup says %q", said)
+	}
+}
+
 func TestSetupNamesAMisnamedFileOnce(t *testing.T) {
 	s := newCheckedSite(t)
 	s.write("common/trust.toml.txt", "off = true")
