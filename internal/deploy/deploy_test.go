@@ -85,6 +85,26 @@ func TestOnlySettingsAndSomeRemovalsRestart(t *testing.T) {
 	})
 }
 
+func TestAChangedListenerRestartsAndItsCertificateReloads(t *testing.T) {
+	inCluster(t, four, func(w *world) {
+		const table = "a = 1\n[[listener]]\nname = 'web'\ntls-cert-file = ['$CONFIG_DIR/certs/web.pem']\n"
+		w.spread("foxmq.toml", table+"address = ':443'\n")
+		w.spread("certs/web.pem", "first")
+		w.succeeds(Config{}, "a: send certs/web.pem, foxmq.toml; restart for listener")
+		if info, err := os.Stat(filepath.Join(w.hosts["a"].dir, "certs/web.pem")); err != nil || info.Mode() != 0o600 {
+			t.Errorf("the key: %v, %v", info, err)
+		}
+
+		w.spread("certs/web.pem", "renewed")
+		w.succeeds(Config{})
+		w.did("reload a, reload b, reload c, reload d")
+
+		w.spread("foxmq.toml", table+"address = ':8443'\n")
+		w.succeeds(Config{})
+		w.did("restart a, restart b, restart c, restart d")
+	})
+}
+
 func TestARefusedPlanChangesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(w *world)
