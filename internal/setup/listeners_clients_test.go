@@ -53,7 +53,8 @@ func TestEnvNamesATableIfNoOtherListenerIsReached(t *testing.T) {
 	const off = "mqtts = false\n"
 	plain := table("plain", "mqtt", ":1")
 	proxied := table("proxied", "mqtts", ":2", "proxy-protocol = true", "trusted-proxies = '192.0.2.9'")
-	devices := table("devices", "mqtts", ":3", "tls-client-ca-file = '$CONFIG_DIR/ca.crt'", "tls-require-client-cert = true")
+	devices := table("devices", "mqtts", ":3",
+		"tls-client-ca-file = '$CONFIG_DIR/ca.crt'", "tls-require-client-cert = true")
 
 	f := emptySite(t)
 	f.run(Request{Hosts: []string{"192.0.2.1"}})
