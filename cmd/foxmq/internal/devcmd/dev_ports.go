@@ -16,6 +16,9 @@ import (
 const (
 	loopbackHost = "127.0.0.1"
 	highestPort  = 65535
+
+	// anyHost stands for an address without a host, where 0.0.0.0 would leave IPv6 out.
+	anyHost = "*"
 )
 
 // devListener is a listener that all nodes have, on consecutive ports.
@@ -27,6 +30,10 @@ type devListener struct {
 }
 
 func (l devListener) flag() string { return l.name + "-addr" }
+
+func (l devListener) address(port int) string {
+	return net.JoinHostPort(strings.TrimPrefix(l.host, anyHost), strconv.Itoa(port))
+}
 
 // plan chooses the nodes' ports. Users expect the MQTT and admin listeners at the given ports, so
 // it is an error if one is in use. For traffic between the nodes, any free ports will do.
@@ -42,7 +49,7 @@ func (d *dev) plan() ([]devNode, error) {
 	for i := range nodes {
 		addrs := make([]string, len(all))
 		for j, l := range all {
-			addrs[j] = net.JoinHostPort(l.host, strconv.Itoa(l.port+i))
+			addrs[j] = l.address(l.port + i)
 			held, err := listen(l.network, addrs[j])
 			if err != nil {
 				return nil, l.notFree(l.port+i, err)
@@ -81,10 +88,10 @@ func checkRanges(all []devListener, nodes int) error {
 
 // notFree explains why one of the listener's ports cannot be used.
 func (l devListener) notFree(port int, err error) error {
-	other := strconv.Itoa(20000 + port%10000)
-	choice := "--" + l.flag() + " " + net.JoinHostPort(l.host, other)
+	other := 20000 + port%10000
+	choice := "--" + l.flag() + " " + l.address(other)
 	if short, ok := portFlags[l.name]; ok && l.host == loopbackHost {
-		choice = "--" + short + " " + other
+		choice = "--" + short + " " + strconv.Itoa(other)
 	}
 	return hint.With(fmt.Errorf("port %d is not free: %w", port, err),
 		"stop %s, or choose where the ports begin: foxmq dev %s", listener.PortHolder(err), choice)

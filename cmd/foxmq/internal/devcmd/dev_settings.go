@@ -158,6 +158,9 @@ func (s *devSettings) listener(name, network string) devListener {
 	l := devListener{name: name, network: network}
 	host, port, _ := net.SplitHostPort(s.flags.Lookup(l.flag()).Value.String()) // the flag has checked both
 	l.host = cmp.Or(host, "0.0.0.0")
+	if host == "" && s.options.ExactAddresses {
+		l.host = anyHost
+	}
 	l.port, _ = strconv.Atoi(port)
 	return l
 }

@@ -34,3 +34,17 @@ func TestDevGivesFollowersNoSettingsOfMembers(t *testing.T) {
 		t.Errorf("all nodes get %q, and members also %q", d.settings, d.memberSettings)
 	}
 }
+
+func TestDevKeepsBothVersionsWithExactAddresses(t *testing.T) {
+	settings, d := newDevSettings(), &dev{nodes: 1, err: &bytes.Buffer{}}
+	args := []string{"--exact-addresses", "--mqtts", "--quic", "--quic-addr", ":4000"}
+	if err := settings.flags.Parse(args); err != nil {
+		t.Fatal(err)
+	}
+	if err := settings.apply(d, settings.flags); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := d.listeners[0].address(1)+" "+d.listeners[1].address(2), "127.0.0.1:1 :2"; got != want {
+		t.Errorf("listeners %s, want %s", got, want)
+	}
+}
