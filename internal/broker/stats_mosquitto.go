@@ -105,8 +105,8 @@ func (s *mosquittoStats) countControl(packets []byte) {
 	}
 }
 
-// countPackets returns the number of whole packets that the broker has encoded. Each has one byte for
-// its type, and then its remaining length.
+// countPackets returns the number of whole packets that the broker has encoded. Each has one byte
+// for its type, and then its remaining length.
 func countPackets(encoded []byte) (n uint64) {
 	for at := 0; at < len(encoded); n++ {
 		remaining, size := binary.Uvarint(encoded[at+1:])
@@ -123,8 +123,8 @@ var loadNames = [...]string{
 	"sockets", "connections",
 }
 
-// loadCounts returns the present values of the counters in loadNames. As in Mosquitto, "messages" are
-// packets of all types there.
+// loadCounts returns the present values of the counters in loadNames. As in Mosquitto, "messages"
+// are packets of all types there.
 func (s *mosquittoStats) loadCounts(b *Broker) [len(loadNames)]uint64 {
 	c := &b.counters
 	received, sent := c.Received.Load(), c.Delivered.Load()
@@ -212,8 +212,8 @@ func (s *mosquittoStats) appendValues(values []SystemValue, d *dispatcher, stats
 	return values
 }
 
-// droppedAtLimits returns how many messages have found no room since the start: in the queue of one of
-// this node's clients, or in a session or shared subscription of the cluster.
+// droppedAtLimits returns how many messages have found no room since the start: in the queue of one
+// of this node's clients, or in a session or shared subscription of the cluster.
 func (b *Broker) droppedAtLimits() uint64 {
 	dropped := b.counters.QueueDropped.Load()
 	totals := b.losses.Snapshot()

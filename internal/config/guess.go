@@ -18,9 +18,9 @@ func AsFlag(name string) string { return "--" + name }
 
 func asKey(name string) string { return name }
 
-// OnUnknown adds a hint to an error about a name that is none of the node's settings, unless nothing
-// fits. What people mean by a name comes before its similarity to a setting: log-level is no typo for
-// hold-level.
+// OnUnknown adds a hint to an error about a name that is none of the node's settings, unless
+// nothing fits. What people mean by a name comes before its similarity to a setting: log-level is
+// no typo for hold-level.
 func OnUnknown(err error, typed string, names []string, spell Spelling) error {
 	if advice := adviceFor(typed); advice != "" {
 		return hint.With(err, "%s", spellAll(advice, spell))
@@ -60,8 +60,8 @@ func words(name string) []string {
 // letters returns what is common to max-inflight, MAX_INFLIGHT and maxInflight.
 func letters(name string) string { return strings.Join(words(name), "") }
 
-// mistyped returns the name that was meant, or "". It is stricter than hint.OnTypo, since a setting that
-// only looks similar is accepted without complaint, and may then do harm.
+// mistyped returns the name that was meant, or "". It is stricter than hint.OnTypo, since a setting
+// that only looks similar is accepted without complaint, and may then do harm.
 func mistyped(typed string, names []string) (meant string) {
 	least := 0
 	for _, name := range names {
@@ -74,8 +74,8 @@ func mistyped(typed string, names []string) (meant string) {
 	return meant
 }
 
-// hasWordsOf reports whether each typed word is the name's word in the same place, or a slip for it.
-// After the first word, the name may be cut off.
+// hasWordsOf reports whether each typed word is the name's word in the same place, or a slip for
+// it. After the first word, the name may be cut off.
 func hasWordsOf(typed, name []string) bool {
 	if len(typed) > len(name) || len(typed) < min(2, len(name)) {
 		return false
@@ -117,7 +117,8 @@ func onValue(err error, name, value string) error {
 // mosquittoLine matches an option of mosquitto.conf, which has no = between name and value.
 var mosquittoLine = regexp.MustCompile(`^\s*([a-z_]+)[ \t]+[^=\s][^=]*$`)
 
-// onSyntax adds a hint to an error in the text of a settings file, if its line is in Mosquitto's syntax.
+// onSyntax adds a hint to an error in the text of a settings file, if its line is in Mosquitto's
+// syntax.
 func onSyntax(err error, text []byte) error {
 	at, ok := errors.AsType[*tomlfile.Error](err)
 	lines := strings.Split(string(text), "\n")

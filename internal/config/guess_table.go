@@ -18,9 +18,9 @@ const (
 	orImport       = "; foxmq import mosquitto translates a mosquitto.conf"
 )
 
-// guesses has the names that people try, or know from Mosquitto (src/conf.c, up to 2.1) and from the
-// original FoxMQ. The first entry that fits applies. A name that differs from the right setting only in
-// its separators, or by a typo, needs no entry.
+// guesses has the names that people try, or know from Mosquitto (src/conf.c, up to 2.1) and from
+// the original FoxMQ. The first entry that fits applies. A name that differs from the right setting
+// only in its separators, or by a typo, needs no entry.
 var guesses = []guess{
 	// The log.
 	{"log_format log_json json_log json_logs json format", "did you mean {log}?"},
@@ -132,7 +132,8 @@ var guesses = []guess{
 
 	// Limits. Mosquitto's max_queued_messages is mostly raised for clients that are offline.
 	{
-		"max_queued_messages max_queued max_queue max_queue_size max_queue_len* queue_size queue_length max_offline* offline_messages",
+		"max_queued_messages max_queued max_queue max_queue_size max_queue_len* queue_size queue_length " +
+			"max_offline* offline_messages",
 		"session_waiting in [limits] of " + SettingsFile + " limits the messages for an offline client, " +
 			"and {max-queued-messages} those for a connected one",
 	},
@@ -141,7 +142,7 @@ var guesses = []guess{
 		"session_waiting_bytes in [limits] of " + SettingsFile + " limits the bytes for an offline client, " +
 			"and {max-queued-bytes} those for a connected one",
 	},
-	{"session_waiting*", "that is a limit of the cluster; put it into [limits] of " + SettingsFile + ", or into {limits}"},
+	{"session_waiting*", "that is a limit of the cluster, for [limits] in " + SettingsFile + " or for {limits}"},
 	{"max_inflight_messages", "{max-inflight-out} limits the messages to a client, and {max-inflight} those from it"},
 	{"max_clients global_max_clients global_max_connections", "did you mean {max-connections}?"},
 	{"message_size_limit max_message_size max_msg_size", "did you mean {max-payload-size}?"},

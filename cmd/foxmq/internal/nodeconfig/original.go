@@ -12,8 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// The original FoxMQ 0.3 can admit a node that is not in the address book, if an authority has signed
-// its certificate. Scripts that were written for it still start a node, but that admits no such peer.
+// The original FoxMQ 0.3 can admit a node that is not in the address book, if an authority has
+// signed its certificate. Scripts that were written for it still start a node, but that admits no
+// such peer.
 
 // originalFlags are the flags of that feature. The original also reads each from a variable without
 // FOXMQ_, such as CLUSTER_CERT.
@@ -22,7 +23,8 @@ var originalFlags = []string{"cluster-cert", "cluster-root-cert", "cluster-accep
 // originalKeyFile is the original's variable for --secret-key-file.
 const originalKeyFile = "SECRET_KEY_FILE"
 
-// AcceptOriginalFlags adds the original's flags that have no effect here. The help does not list them.
+// AcceptOriginalFlags adds the original's flags that have no effect here. The help does not list
+// them.
 func AcceptOriginalFlags(flags *pflag.FlagSet) {
 	flags.String("cluster-cert", "", "")
 	flags.String("cluster-root-cert", "", "")
@@ -32,8 +34,8 @@ func AcceptOriginalFlags(flags *pflag.FlagSet) {
 	}
 }
 
-// IgnoredOriginals returns the warnings about the original's flags and variables that were given, and have
-// no effect. Call it after Complete.
+// IgnoredOriginals returns the warnings about the original's flags and variables that were given,
+// and have no effect. Call it after Complete.
 func IgnoredOriginals(o *foxmq.Options, flags *pflag.FlagSet) (errs []error) {
 	var given []string
 	for _, name := range originalFlags {
@@ -86,8 +88,8 @@ func namesAnotherMember(o *foxmq.Options) bool {
 	return err == nil && named.Self != present.Self
 }
 
-// withOriginalKeyFile returns a copy of the options with the key of the original's variable. Ok is false if
-// that is not set, or a setting names the key.
+// withOriginalKeyFile returns a copy of the options with the key of the original's variable. Ok is
+// false if that is not set, or a setting names the key.
 func withOriginalKeyFile(o *foxmq.Options) (_ *foxmq.Options, ok bool) {
 	with := *o
 	with.SecretKeyFile = os.Getenv(originalKeyFile)
