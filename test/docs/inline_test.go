@@ -27,6 +27,10 @@ var notRun = map[string]string{
 	"make bench OF=memory":                      measurement,
 	"make bench OF=fleet ARGS='-rows secrets'":  measurement,
 
+	"--cluster-cert":                  hiddenFlag,
+	"--cluster-root-cert":             hiddenFlag,
+	"--cluster-accept-peer-with-cert": hiddenFlag,
+
 	"dnf install": "the tests have no system that uses RPM packages",
 	"ulimit -n":   "only the machine's real root user can raise the limit",
 }
@@ -34,6 +38,7 @@ var notRun = map[string]string{
 const (
 	noKubernetes = "needs a Kubernetes API server; the tests of packaging run the manifest's pods in Docker"
 	noNetwork    = "needs the network; test/outside runs it for the current commit of a local clone"
+	hiddenFlag   = "no help lists it; cmd/foxmq/testdata/original-flags.txt runs it"
 	measurement  = "needs an idle machine for minutes"
 )
 

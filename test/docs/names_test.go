@@ -15,8 +15,9 @@ import (
 var foreignFlags = []string{
 	"--psk", "--proxy", "--capath", "--remove-retained", "--random-filter", // Mosquitto's clients
 	"--set", "--set-file", // helm
-	"--delete",   // rsync
-	"--key-type", // certbot
+	"--delete",                                                                 // rsync
+	"--key-type",                                                               // certbot
+	"--cluster-cert", "--cluster-root-cert", "--cluster-accept-peer-with-cert", // the original FoxMQ
 }
 
 // notCommands are the verbs with which a sentence goes on after the program's name.
