@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -88,12 +87,10 @@ func (b *Broker) NewPass(all bool) (*Pass, error) {
 	return p, nil
 }
 
-// LimitTo spares the clients that none of these nodes may serve.
-func (p *Pass) LimitTo(nodes []int) {
+// LimitTo spares the clients that have no node to go to.
+func (p *Pass) LimitTo(hasTarget func(Candidate) bool) {
 	before := len(p.candidates)
-	p.candidates = slices.DeleteFunc(p.candidates, func(c *client) bool {
-		return !slices.ContainsFunc(nodes, c.mayUseNode)
-	})
+	p.candidates = slices.DeleteFunc(p.candidates, func(c *client) bool { return !hasTarget(c.candidate()) })
 	p.spared += before - len(p.candidates)
 }
 
@@ -113,7 +110,7 @@ func (p *Pass) Shed(most int, redirect Redirect) (sent int, err error) {
 				if !c.canBeSentAway() || c.tie(m) > p.breaks {
 					continue
 				}
-				if reference, leave := redirect(c.version == mqtt.V5, c.mayUseNode); leave {
+				if reference, leave := redirect(c.candidate()); leave {
 					c.refer(reference)
 					p.sent[c.returnID()]++
 					sent++

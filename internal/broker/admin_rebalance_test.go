@@ -19,7 +19,7 @@ func (k *kit) newPass(all bool) *broker.Pass {
 	return pass
 }
 
-func noReference(bool, broker.Serves) (string, bool) { return "", true }
+func noReference(broker.Candidate) (string, bool) { return "", true }
 
 func TestAPassSparesClientsThatWouldLoseSomething(t *testing.T) {
 	for _, test := range []struct {

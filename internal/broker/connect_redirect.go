@@ -8,13 +8,22 @@ import (
 )
 
 // Redirect decides whether a client should use another server for now (reason code 0x9C), and
-// returns that server's name, or "". The argument v5 is true if the client uses MQTT 5; only then
-// can the name be sent to it. The function must not block.
-type Redirect func(v5 bool, serves Serves) (reference string, leave bool)
+// returns that server's name, or "". The function must not block.
+type Redirect func(Candidate) (reference string, leave bool)
 
-// Serves reports whether trust.toml lets the node with this number serve a client's user. A client
-// must be referred to no other node, since it would send its password there.
-type Serves func(node int) bool
+// Candidate describes a client that may be sent to another server.
+type Candidate struct {
+	V5       bool   // it uses MQTT 5; only then can a server's name be sent to it
+	Listener string // the name of its listener
+
+	// Serves reports whether trust.toml lets the node with this number serve the client's user. A
+	// client must be referred to no other node, since it would send its password there.
+	Serves func(node int) bool
+}
+
+func (c *client) candidate() Candidate {
+	return Candidate{V5: c.version == mqtt.V5, Listener: c.listener.name, Serves: c.mayUseNode}
+}
 
 // redirect returns the error that sends a new client elsewhere, or nil.
 func (h *handshake) redirect() error {
@@ -23,7 +32,7 @@ func (h *handshake) redirect() error {
 	if redirect == nil || c.program != nil {
 		return nil
 	}
-	reference, leave := redirect(c.version == mqtt.V5, c.mayUseNode)
+	reference, leave := redirect(c.candidate())
 	if !leave {
 		return nil
 	}
@@ -45,7 +54,7 @@ func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 			continue
 		}
 		if most > 0 && !c.isLeaving() {
-			if reference, leave := redirect(c.version == mqtt.V5, c.mayUseNode); leave {
+			if reference, leave := redirect(c.candidate()); leave {
 				c.refer(reference)
 				most--
 			}

@@ -612,12 +612,12 @@ func TestTrustSparesAClientThatNoEmptierNodeMayServe(t *testing.T) {
 		ann := k.join("ann", mqtt.V5, as("ann", ""))
 
 		pass := k.newPass(true)
-		pass.LimitTo([]int{2, 3})
+		pass.LimitTo(func(c broker.Candidate) bool { return c.Serves(2) || c.Serves(3) })
 		if movable, spared := pass.Count(); movable != 1 || spared != 1 {
 			k.t.Errorf("%d clients can move, and %d are spared", movable, spared)
 		}
 
-		_, _ = k.newPass(true).Shed(2, func(_ bool, serves broker.Serves) (string, bool) { return "", serves(2) })
+		_, _ = k.newPass(true).Shed(2, func(c broker.Candidate) (string, bool) { return "", c.Serves(2) })
 		ann.gets("DISCONNECT 9c", "closed")
 		robot.gets()
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -85,6 +86,28 @@ func (s *Set) Addr(name string) net.Addr {
 		}
 	}
 	return nil
+}
+
+// Bound is an open listener.
+type Bound struct {
+	*Spec
+	IsTable   bool     // a [[listener]] table defines it, not the node's settings
+	Addresses []string // those of its sockets
+}
+
+// List returns the open listeners: those of the flags, and then those of the tables.
+func (s *Set) List() (all []Bound) {
+	for _, l := range s.open {
+		// The sockets of one listener follow each other.
+		if len(all) == 0 || all[len(all)-1].Name != l.Name() {
+			isTable := slices.ContainsFunc(s.cfg.Tables, func(table Spec) bool { return table.Name == l.Name() })
+			all = append(all, Bound{Spec: l.spec, IsTable: isTable})
+		}
+
+		last := &all[len(all)-1]
+		last.Addresses = append(last.Addresses, l.Addr().String())
+	}
+	return all
 }
 
 // All returns the listeners' sockets, for the broker to serve.

@@ -129,5 +129,23 @@ func (i *Instance) load() drain.Load {
 		MaxConnections: int64(limits.MaxConnections),
 		QueuedBytes:    s.QueuedBytes,
 		MaxQueuedBytes: int64(limits.MaxQueuedBytesTotal),
+		Tables:         i.tableLoads(),
 	}
+}
+
+func (i *Instance) tableLoads() map[string]drain.Table {
+	open := i.broker.ListenerConnections()
+	tables := map[string]drain.Table{}
+	for _, l := range i.listeners.List() {
+		if l.IsTable {
+			tables[l.Name] = drain.Table{
+				Kind:           l.Kind,
+				Reference:      l.ServerReference,
+				Local:          l.IsLocal(),
+				Connections:    int64(open[l.Name]),
+				MaxConnections: int64(l.MaxConnections),
+			}
+		}
+	}
+	return tables
 }

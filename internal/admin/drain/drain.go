@@ -1,6 +1,6 @@
 // Package drain sends a node's clients to other nodes: all of them while an operator drains it, and
 // some while it is near its limits (docs/reference/members.md, "Draining and offloading") or when
-// an operator rebalances it (rebalance.go). The file plan.go chooses the other nodes.
+// an operator rebalances it (rebalance.go). The file targets.go chooses the other nodes.
 //
 // # Concurrency
 //
@@ -59,7 +59,7 @@ func (o *Offloader) Cancel() {
 	o.rate = 0
 	o.stay = nil
 	o.problem = ""
-	o.targets = nil
+	o.targets.nodes = nil
 }
 
 // Progress describes a drain.
@@ -79,20 +79,25 @@ func (o *Offloader) Progress() Progress {
 
 // Redirect reports whether a client must leave, and returns the server to send it to. It
 // implements broker.Redirect.
-func (o *Offloader) Redirect(v5 bool, serves broker.Serves) (reference string, leave bool) {
+func (o *Offloader) Redirect(c broker.Candidate) (reference string, leave bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.rate > 0 && time.Now().Before(o.from) {
 		return "", false
 	}
-	if v5 {
-		if reference, ok := o.targets.next(serves); ok {
+	if c.V5 {
+		if reference, ok := o.targets.next(c); ok {
 			return reference, true
 		}
 	}
 
+	// The fallback does not lead to a table's listener.
+	if o.targets.routeName(c) != flagListeners {
+		return "", o.rate > 0
+	}
+
 	// A load balancer may pass the client to any member.
-	if slices.ContainsFunc(o.behind, func(l Load) bool { return !serves(l.node) }) {
+	if slices.ContainsFunc(o.behind, func(l Load) bool { return !c.Serves(l.node) }) {
 		return "", o.rate > 0
 	}
 	return o.fallback, o.rate > 0
@@ -145,14 +150,14 @@ func (o *Offloader) Run(ctx context.Context, n Node) {
 		next = time.After(pace.Next(time.Second))
 
 		own := n.Load()
-		isCrowded := !n.NoOffloading && own.Reference != "" && own.use() >= crowded
+		isCrowded := !n.NoOffloading && own.use() >= crowded && len(own.referring()) > 0
 		var others []Load
 		if isCrowded || o.Progress().Draining {
 			others = o.askOthers(ctx, n)
 		}
 		if isCrowded && !wasCrowded {
 			n.Log.Warn("near a limit; sending MQTT 5 clients to nodes with more room",
-				zap.Int("nodes", len(targetsOf(others))))
+				zap.Int("nodes", len(targetsOf(&own, others, false).nodes)))
 		}
 		if most := o.plan(&own, isCrowded, others); most > 0 {
 			o.shed(ctx, n, most)
@@ -161,8 +166,8 @@ func (o *Offloader) Run(ctx context.Context, n Node) {
 	}
 }
 
-// askOthers returns the loads of the other nodes. If all that have a reference are late, a drain
-// uses their last answers: its clients must go somewhere, and not back to this node.
+// askOthers returns the loads of the other nodes. If all that have a reference for a listener are
+// late, a drain uses their last answers: its clients must go somewhere, and not back to this node.
 func (o *Offloader) askOthers(ctx context.Context, n Node) []Load {
 	within, cancel := context.WithTimeout(ctx, time.Second) // a node that hangs must not slow the drain
 	defer cancel()
@@ -170,19 +175,32 @@ func (o *Offloader) askOthers(ctx context.Context, n Node) []Load {
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	switch {
-	case anyReference(others):
+	referring := referringListeners(others)
+	if within.Err() != nil && o.rate > 0 {
+		for name := range referringListeners(o.heard) {
+			if !referring[name] {
+				return o.heard
+			}
+		}
+	}
+
+	if len(referring) > 0 {
 		o.heard = others
-	case within.Err() != nil && o.rate > 0 && o.heard != nil:
-		return o.heard
 	}
 	return others
 }
 
 func isSilent(l Load) bool { return l.silent }
 
-func anyReference(loads []Load) bool {
-	return slices.ContainsFunc(loads, func(l Load) bool { return l.Reference != "" })
+// referringListeners returns the names of the listeners that have a reference on any of the nodes.
+func referringListeners(loads []Load) map[string]bool {
+	names := map[string]bool{}
+	for _, l := range loads {
+		for _, name := range l.referring() {
+			names[name] = true
+		}
+	}
+	return names
 }
 
 // plan chooses the targets for the next second, and returns how many connected clients to
@@ -191,13 +209,13 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.targets = nil
+	o.targets = targets{tables: own.Tables}
 	o.fallback = ""
 	o.behind = nil
 	if isCrowded || o.rate > 0 {
-		o.targets = targetsOf(others)
+		o.targets = targetsOf(own, others, o.rate > 0)
 	}
-	if o.rate > 0 && !anyReference(others) && !slices.ContainsFunc(others, isSilent) {
+	if o.rate > 0 && !referringListeners(others)[flagListeners] && !slices.ContainsFunc(others, isSilent) {
 		// No other node advertises an address, so this node's is taken to be a load balancer or
 		// another cluster. That is unknown while a node is silent.
 		o.fallback = own.Reference
@@ -206,7 +224,7 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 	switch {
 	case o.rate > 0 && !time.Now().Before(o.from):
 		return o.rate
-	case o.rate == 0 && len(o.targets) > 0:
+	case o.rate == 0 && len(o.targets.nodes) > 0:
 		return own.excess()
 	}
 	return 0

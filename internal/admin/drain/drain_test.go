@@ -16,7 +16,10 @@ func load(reference string, connections int64) Load {
 	return Load{Reference: reference, Ready: true, Connections: connections, MaxConnections: 1000, MaxQueuedBytes: 100}
 }
 
-func everyNode(int) bool { return true }
+// clientOf returns an MQTT 5 client that every node may serve.
+func clientOf(listener string) broker.Candidate {
+	return broker.Candidate{V5: true, Listener: listener, Serves: func(int) bool { return true }}
+}
 
 func TestAClientIsReferredOnlyToANodeThatMayServeIt(t *testing.T) {
 	const allowed = 2
@@ -42,7 +45,7 @@ func TestAClientIsReferredOnlyToANodeThatMayServeIt(t *testing.T) {
 		o.Drain(test.rate, 0)
 		o.plan(new(load("me", 1000)), true, test.others)
 		for range test.others {
-			reference, leave := o.Redirect(true, func(node int) bool { return node == allowed })
+			reference, leave := o.Redirect(broker.Candidate{V5: true, Serves: func(n int) bool { return n == allowed }})
 			if got := fmt.Sprintf("%q %v", reference, leave); got != test.want {
 				t.Errorf("%s: got %s, want %s", name, got, test.want)
 			}
@@ -87,7 +90,7 @@ func TestDrainChoosesClientsAndTargets(t *testing.T) {
 				Confirm: func(context.Context) error { return nil },
 				Shed: func(most int, redirect broker.Redirect) int {
 					for range min(most, int(c.own.Connections)) {
-						if reference, leave := redirect(true, everyNode); leave {
+						if reference, leave := redirect(clientOf("mqtt")); leave {
 							went[reference]++
 							c.own.Connections--
 						}
@@ -155,7 +158,7 @@ func TestDrainRefersToANodeThatIsLateButNotToOneThatIsGone(t *testing.T) {
 				return []Load{{silent: true}}
 			},
 			Shed: func(_ int, redirect broker.Redirect) int {
-				reference, _ := redirect(true, everyNode)
+				reference, _ := redirect(clientOf("mqtt"))
 				went = append(went, reference)
 				return 1
 			},

@@ -3,9 +3,6 @@ package drain
 import (
 	"math"
 	"slices"
-
-	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/config"
 )
 
 // Fractions of a node's limits. The gaps between them keep clients from being sent back and forth.
@@ -17,13 +14,41 @@ const (
 
 // Load is a node's report of how much room it has for clients.
 type Load struct {
-	Reference                   string // the address at which clients reach the node; "": no clients are sent to it
+	Reference                   string // the address for the clients of the flags' listeners, or ""
 	Ready                       bool
 	Connections, MaxConnections int64
 	QueuedBytes, MaxQueuedBytes int64
 
+	// Tables has the node's [[listener]] tables by name. Releases up to 0.6.0 neither send nor read it.
+	Tables map[string]Table `json:",omitempty"`
+
 	node   int  // its number, by the connection that has brought the report
 	silent bool // the node has not answered
+}
+
+// Table describes a listener that a [[listener]] table defines.
+type Table struct {
+	Kind                        string
+	Reference                   string // the address at which clients reach the listener, or ""
+	Local                       bool   // only programs on the node's machine can reach it
+	Connections, MaxConnections int64  // the limit is 0 if there is none
+}
+
+// flagListeners stands for all listeners of the flags, where a table's name could stand. They share
+// one reference.
+const flagListeners = ""
+
+// referring returns the names of the node's listeners that have a reference.
+func (l *Load) referring() (names []string) {
+	if l.Reference != "" {
+		names = append(names, flagListeners)
+	}
+	for name, table := range l.Tables {
+		if table.Reference != "" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // use returns the used fraction of the limit that is nearest to being reached.
@@ -37,44 +62,6 @@ func (l *Load) use() float64 {
 // count, since a slow subscriber would be slow on any node.
 func (l *Load) excess() int {
 	return int(min(max(l.Connections-int64(crowded*float64(l.MaxConnections)), 0), max(l.Connections/100, 1)))
-}
-
-// target is a node that can take clients. Its field room is how many clients may be sent to it
-// before its load is queried again.
-type target struct {
-	node      int
-	reference string
-	room      int64
-}
-
-// targets is a list of nodes that are used round-robin.
-type targets []target
-
-// targetsOf returns the other nodes that are ready and have enough room.
-func targetsOf(others []Load) (all targets) {
-	for _, l := range others {
-		if config.ValidReference(l.Reference) && l.Ready && l.use() <= roomy {
-			room := int64(filled*float64(l.MaxConnections)) - l.Connections
-			all = append(all, target{l.node, l.Reference, max(room/int64(len(others)), 1)})
-		}
-	}
-	return all
-}
-
-// next returns where the next client goes, if a node that may serve it has room.
-func (t *targets) next(serves broker.Serves) (reference string, ok bool) {
-	i := slices.IndexFunc(*t, func(to target) bool { return serves(to.node) })
-	if i < 0 {
-		return "", false
-	}
-
-	first := (*t)[i]
-	*t = slices.Delete(*t, i, i+1)
-	first.room--
-	if first.room > 0 {
-		*t = append(*t, first)
-	}
-	return first.reference, true
 }
 
 // readyOnes keeps the loads of the nodes that are ready, unless their numbers are impossible.
@@ -93,22 +80,4 @@ func meanOf(loads []Load) int64 {
 	}
 	n := int64(len(loads))
 	return (sum + n - 1) / n
-}
-
-// targetsBelow returns the nodes that can take clients until they have the mean number, and their
-// total room. Nodes without a reference count too, since clients may know them.
-func targetsBelow(mean int64, others []Load) (all targets, total int64) {
-	for _, l := range others {
-		room := min(mean, int64(filled*float64(l.MaxConnections))) - l.Connections
-		if room <= 0 || l.use() >= filled {
-			continue
-		}
-
-		if !config.ValidReference(l.Reference) {
-			l.Reference = ""
-		}
-		all = append(all, target{l.node, l.Reference, room})
-		total += room
-	}
-	return all, total
 }

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/broker"
-	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -29,7 +28,7 @@ var (
 
 // Pass is one walk over a node's clients; see broker.Pass.
 type Pass interface {
-	LimitTo(nodes []int)
+	LimitTo(hasTarget func(broker.Candidate) bool)
 	Count() (movable, spared int)
 	Shed(most int, redirect broker.Redirect) (sent int, err error)
 	Returned() int
@@ -49,6 +48,7 @@ type Rebalance struct {
 	Clients  int    `json:"clients" jsonschema:"how many clients this node had"`
 	Mean     int    `json:"mean" jsonschema:"the mean number of clients of the ready nodes, rounded up"`
 	Spared   int    `json:"spared" jsonschema:"how many of this node's clients must stay"`
+	NoTarget int    `json:"no_target,omitzero" jsonschema:"how many of those stay because no emptier node has their listener, or may serve their user"`
 	Planned  int    `json:"planned" jsonschema:"how many are to move: those above the mean, if they need not stay and other nodes have room"`
 	Sent     int    `json:"sent" jsonschema:"how many have been disconnected"`
 	Returned int    `json:"returned" jsonschema:"how many of those had come back to this node 5 s after the last one left"`
@@ -127,19 +127,21 @@ func (r *Rebalancer) plan(ctx context.Context, q Request) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	emptier, room := targetsBelow(mean, others)
-	if len(emptier) > 0 {
-		pass.LimitTo(container.Map(emptier, func(to target) int { return to.node }))
+	_, tied := pass.Count()
+	emptier, room := targetsBelow(mean, &own, others)
+	if len(emptier.nodes) > 0 {
+		pass.LimitTo(func(c broker.Candidate) bool { return emptier.find(c) >= 0 })
 	}
 	movable, spared := pass.Count()
 	excess := max(own.Connections-mean, 0)
 
 	plan := Rebalance{
-		Nodes:   len(others) + 1,
-		Clients: int(own.Connections),
-		Mean:    int(mean),
-		Spared:  spared,
-		Planned: int(min(excess, room, int64(movable))),
+		Nodes:    len(others) + 1,
+		Clients:  int(own.Connections),
+		Mean:     int(mean),
+		Spared:   spared,
+		NoTarget: spared - tied,
+		Planned:  int(min(excess, room, int64(movable))),
 	}
 	return &job{Rebalance: plan, rate: q.Rate, pass: pass, targets: emptier}, nil
 }
@@ -207,7 +209,7 @@ func (r *Rebalancer) shed(j *job) error {
 		}
 
 		most := min(j.rate, j.Planned-j.Sent)
-		sent, err := j.pass.Shed(most, j.redirect)
+		sent, err := j.pass.Shed(most, j.targets.next)
 		j.Sent += sent
 		r.report(j)
 		if err != nil || sent < most || j.Sent == j.Planned {
@@ -218,9 +220,4 @@ func (r *Rebalancer) shed(j *job) error {
 			return errors.New("it was stopped")
 		}
 	}
-}
-
-// redirect implements broker.Redirect. A client stays if no node that may serve it has room left.
-func (j *job) redirect(_ bool, serves broker.Serves) (reference string, leave bool) {
-	return j.targets.next(serves)
 }

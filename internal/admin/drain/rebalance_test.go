@@ -25,7 +25,7 @@ type fakeNode struct {
 	went        map[string]int
 }
 
-func (*fakeNode) LimitTo([]int) {}
+func (*fakeNode) LimitTo(func(broker.Candidate) bool) {}
 
 func (n *fakeNode) Count() (movable, spared int) { return n.movable, 0 }
 
@@ -33,7 +33,7 @@ func (n *fakeNode) Returned() int { return 1 }
 
 func (n *fakeNode) Shed(most int, redirect broker.Redirect) (int, error) {
 	for range most {
-		reference, _ := redirect(true, everyNode)
+		reference, _ := redirect(clientOf("mqtt"))
 		n.went[reference]++
 	}
 	return most, nil

@@ -25,7 +25,7 @@ Only members take part; use a load balancer to spread clients over followers.
 
 Clients that hold or wait for a claim stay, and so do workers that have a job. Without --all, so do
 clients with a will, which would be published, and clients with subscriptions in a clean session,
-which would miss messages.
+which would miss messages. A client of a [[listener]] table moves only to a table of the same name.
 
 If you interrupt the command, the node goes on until it is done, or until --stop.`
 
@@ -65,12 +65,15 @@ func NewRebalance() *cobra.Command {
 func printRebalancePlan(w io.Writer, request drain.Request, plan drain.Rebalance) {
 	fmt.Fprintf(w, "clients: %d on this node, %d on average; ready nodes: %d\n", plan.Clients, plan.Mean, plan.Nodes)
 
-	switch {
-	case plan.Spared == 0:
+	switch tied := plan.Spared - plan.NoTarget; {
+	case tied == 0:
 	case request.All:
-		fmt.Fprintf(w, "spared: %d with claims or jobs\n", plan.Spared)
+		fmt.Fprintf(w, "spared: %d with claims or jobs\n", tied)
 	default:
-		fmt.Fprintf(w, "spared: %d with claims, jobs, wills or clean-session subscriptions; see --all\n", plan.Spared)
+		fmt.Fprintf(w, "spared: %d with claims, jobs, wills or clean-session subscriptions; see --all\n", tied)
+	}
+	if plan.NoTarget > 0 {
+		fmt.Fprintf(w, "spared: %d whose listener or user no emptier node can serve\n", plan.NoTarget)
 	}
 
 	switch {
