@@ -61,6 +61,10 @@ type ClientState struct {
 	Connected     bool
 	Subscriptions int
 	Queued        int // messages that wait to be sent
+
+	// Listener names the listener of a connected client. It is "" for a client within the node's
+	// process, or if the client's node does not tell.
+	Listener string
 }
 
 // Clients lists the clients and sessions of the whole cluster by id. It reads 10,000 at a time, so
@@ -82,6 +86,7 @@ func (s *Server) Clients(ctx context.Context) (all []ClientState, err error) {
 					Connected:     c.Connected,
 					Subscriptions: c.Subscriptions,
 					Queued:        c.Queued,
+					Listener:      c.Listener,
 				})
 			}
 			if err != nil || !page.Meta.HasNext {

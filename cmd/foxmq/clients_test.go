@@ -34,7 +34,7 @@ func TestClientsAreFilteredAndSorted(t *testing.T) {
 	kit.Dial(t, o.Addr(0), client.Options{ClientID: "a1", Username: composed, Password: o.secret})
 	writer := kit.Dial(t, o.Addr(0), client.Options{ClientID: "a2"})
 	kit.Publish(t, writer, "t", "1", 1, false)
-	o.awaitOutput(`(?m)^b1 +- +0 +127\.0\.0\.1:\d+ +5 +\d{4}-\S+ +1 +0 +0 +1$`, "clients")
+	o.awaitOutput(`(?m)^b1 +- +0 +127\.0\.0\.1:\d+ +5 +\d{4}-\S+ +1 +0 +0 +1 +mqtt$`, "clients")
 
 	o.expectClients("a1 a2 b1")
 	o.expectClients("a1 a2 b1", "--node=0", "--address=127.0.0.0/8")
@@ -68,7 +68,7 @@ func TestClientsOfAFollowerAreListed(t *testing.T) {
 	follower := o.AddFollower()
 	kit.Dial(t, o.Addr(follower), client.Options{ClientID: "f1"})
 
-	o.awaitOutput(`(?m)^f1 +- +\d+( +-){7}$`, "clients")
+	o.awaitOutput(`(?m)^f1 +- +\d+( +-){8}$`, "clients")
 	o.expect("clients on nodes that were not asked", "clients")
 	o.awaitOutput(`(?m)^f1 +- +\d+ +127\.0\.0\.1:`, "clients", "--client=f1")
 }

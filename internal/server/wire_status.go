@@ -70,6 +70,7 @@ func (i *Instance) readStatus() status.Status {
 	}
 
 	s.Ready, s.Reason = i.Ready()
+	s.Listeners = i.listenerStatus()
 	s.Bridges = i.bridges.RedactedStatus()
 	s.Stuck = i.broker.StuckClients()
 	s.Losses = i.broker.Losses().Snapshot()
@@ -98,6 +99,20 @@ func (i *Instance) readStatus() status.Status {
 	s.SetLimits(i.config.Settings.Limits())
 	s.AddPools(i.broker.PoolUsed, i.broker.PoolSize)
 	return s
+}
+
+func (i *Instance) listenerStatus() (all []inspect.Listener) {
+	open := i.broker.ListenerConnections()
+	for _, l := range i.listeners.List() {
+		all = append(all, inspect.Listener{
+			Name:           l.Name,
+			Kind:           l.Kind,
+			Addresses:      l.Addresses,
+			Connections:    open[l.Name],
+			MaxConnections: l.MaxConnections,
+		})
+	}
+	return all
 }
 
 func (i *Instance) reading() inspect.Reading {

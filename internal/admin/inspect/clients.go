@@ -32,6 +32,7 @@ type Client struct {
 	Username      string    `json:"username" jsonschema:"empty for an anonymous client"`
 	IPAddress     string    `json:"ip_address"`
 	Port          uint16    `json:"port"`
+	Listener      string    `json:"listener,omitzero" jsonschema:"the name of the client's listener; absent for a client within the node's process, or on a node of an earlier release"`
 	ProtoVer      int       `json:"proto_ver" jsonschema:"3 for MQTT 3.1, 4 for 3.1.1, or 5"`
 	KeepAlive     uint16    `json:"keepalive" jsonschema:"seconds"`
 	CleanStart    bool      `json:"clean_start"`
@@ -246,6 +247,7 @@ func (c *Cluster) describeConnected(m *replica.Machine, v broker.View) *Client {
 		Subscriptions:  s.Subscriptions + v.SubscriptionCount(),
 		ConnectedAt:    v.Since(),
 		Username:       v.User(),
+		Listener:       v.Listener(),
 		ProtoVer:       int(v.Version()),
 		KeepAlive:      v.KeepAlive(),
 		CleanStart:     v.CleanStart(),

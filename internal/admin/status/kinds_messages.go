@@ -158,11 +158,12 @@ var clientKinds = []kind{{
 	name:     "connections_near_limit",
 	alert:    "FoxMQLimitNear",
 	severity: inspect.Warning,
-	title:    "the node is near its limit on connections",
+	title:    "the node or a listener is near its limit on connections",
 	remedy:   "raise --max-connections, or send clients to other nodes",
 	find: func(l *check) {
 		used := l.use(limitConnections)
 		l.report(used >= nearLimit, "", "--%s is %d %% used", limitConnections, used)
+		l.reportFullListeners()
 	},
 }, {
 	name: "node_limit_near", alert: "FoxMQLimitNear", severity: inspect.Warning,
@@ -178,7 +179,7 @@ var clientKinds = []kind{{
 	name: "node_limit_reached", alert: "FoxMQLimitReached", severity: inspect.Warning,
 	title: "a limit of the node is reached", remedy: "see docs/reference/limits.md",
 	find: func(l *check) {
-		l.reportGrowth("connections", l.Broker.RefusedConnections, 0, "connections were refused at --"+limitConnections)
+		l.reportGrowth("connections", l.Broker.RefusedConnections, 0, "connections were refused at "+l.connectionLimits())
 		l.reportGrowth("publishes", l.Broker.RefusedPublishes, 0,
 			"publishes were refused with 0x97 because a limit was reached")
 		if l.QUIC != nil {

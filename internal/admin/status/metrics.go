@@ -51,6 +51,9 @@ type collector struct {
 	followers []column // the metrics from node.FollowerStatus
 	forbidden []column // the metrics from trustvote.Forbidden
 	fallbacks []column // the metrics from fallbackCount
+
+	listeners      []column // the metrics from inspect.Listener
+	listenerLimits []column // the same, for one that has a limit
 }
 
 // NewCollector returns a collector of the status that the function returns. The function must be
@@ -73,6 +76,9 @@ func NewCollector(of func() Status) prometheus.Collector {
 		followers: columns(reflect.TypeFor[node.FollowerStatus](), followerMetrics, "follower"),
 		forbidden: columns(reflect.TypeFor[trustvote.Forbidden](), trustMetrics, "node"),
 		fallbacks: columns(reflect.TypeFor[fallbackCount](), fallbackMetrics, "cause"),
+
+		listeners:      columns(reflect.TypeFor[inspect.Listener](), listenerMetrics, "listener"),
+		listenerLimits: columns(reflect.TypeFor[inspect.Listener](), listenerLimitMetrics, "listener"),
 	}
 }
 
@@ -80,7 +86,7 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	to <- c.build
 	to <- c.wrong
 	labelled := slices.Concat(c.peers, c.seen, c.users, c.bridge, c.losses, c.closes, c.limits, c.followers)
-	for _, m := range slices.Concat(c.fields, labelled, c.forbidden, c.fallbacks) {
+	for _, m := range slices.Concat(c.fields, labelled, c.forbidden, c.fallbacks, c.listeners, c.listenerLimits) {
 		to <- m.desc
 	}
 }
@@ -111,6 +117,12 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	for _, f := range s.Trust.counters() {
 		collect(to, c.forbidden, reflect.ValueOf(f), fmt.Sprint(f.Node))
+	}
+	for _, l := range s.Listeners {
+		collect(to, c.listeners, reflect.ValueOf(l), l.Name)
+		if l.MaxConnections > 0 {
+			collect(to, c.listenerLimits, reflect.ValueOf(l), l.Name)
+		}
 	}
 	for _, u := range s.Sources {
 		collect(to, c.users, reflect.ValueOf(u), u.Name)

@@ -44,6 +44,7 @@ func TestEveryNumberHasAMetric(t *testing.T) {
 	demand(reflect.TypeFor[Status](), metrics, "")
 	demand(reflect.TypeFor[gossip.PeerStatus](), peerMetrics, "Member")
 	demand(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "Member")
+	demand(reflect.TypeFor[inspect.Listener](), slices.Concat(listenerMetrics, listenerLimitMetrics), "")
 	demand(reflect.TypeFor[sources.Status](), sourceMetrics, "")
 	demand(reflect.TypeFor[bridge.Status](), bridgeMetrics, "")
 	demand(reflect.TypeFor[loss.Total](), lossMetrics, "Count") // see Total.SinceStart
@@ -80,6 +81,8 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 			case []tlsutil.ListWarning: // each is counted as a problem
 			case []repeats.Total, []*repeats.Loop: // see closeMetrics; loops are counted as problems
 			case []store.AsideDir: // AsideBytes has their sum
+			case []inspect.Listener: // see listenerMetrics
+			case []string: // the addresses of a listener
 			case []inspect.Limit: // see limitMetrics
 			case []inspect.Problem, []loss.Tally: // they are only counted, since clients choose their names
 			default:
@@ -142,6 +145,7 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	fill(reflect.ValueOf(&s.Losses[0]).Elem(), &next)
 	s.Problems = []inspect.Problem{{Kind: kindMissing, Subject: "member 1"}, {Kind: kindMissing, Subject: "member 2"}}
 	s.Limits = []inspect.Limit{{Name: "size of wills", Setting: "will_bytes", Used: 3, Max: 4}}
+	s.Listeners = []inspect.Listener{{Name: "devices", Connections: 5, MaxConnections: 6}, {Name: "mqtt"}}
 	s.Followers = make([]node.FollowerStatus, 2) // the second is not connected
 	fill(reflect.ValueOf(&s.Followers[0]).Elem(), &next)
 	s.Trust = Trust{Report: trustvote.Report{Forbidden: []trustvote.Forbidden{{Node: 256, Commands: 7}}}}
@@ -171,6 +175,9 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	expect(s, metrics, "")
 	expect(s.Peers[0], peerMetrics, fmt.Sprintf("{peer=%q}", fmt.Sprint(s.Peers[0].Member)))
 	expect(s.Followers[0], followerMetrics, fmt.Sprintf(`{follower="%d"}`, s.Followers[0].Number))
+	expect(s.Listeners[0], listenerMetrics, `{listener="devices"}`)
+	fmt.Fprintln(&want, `foxmq_listener_connections{listener="mqtt"} 0`)
+	expect(s.Listeners[0], listenerLimitMetrics, `{listener="devices"}`)
 	expect(s.Sources[0], sourceMetrics, `{source="http"}`)
 	expect(s.Bridges[0], bridgeMetrics, `{bridge="lake"}`)
 	expect(s.Limits[0], limitMetrics, `{limit="will_bytes"}`)

@@ -29,6 +29,7 @@ func projectFile(t *testing.T, path string) string {
 func series() []string {
 	names := []string{"foxmq_build_info", "foxmq_problems"}
 	labelled := slices.Concat(peerMetrics, nodePeerMetrics, sourceMetrics, bridgeMetrics, lossMetrics, limitMetrics)
+	labelled = slices.Concat(labelled, listenerMetrics, listenerLimitMetrics)
 	for _, m := range slices.Concat(metrics, labelled, followerMetrics, closeMetrics, trustMetrics, fallbackMetrics) {
 		names = append(names, "foxmq_"+m.name)
 	}

@@ -23,6 +23,7 @@ func TestMetricsPage(t *testing.T) {
 		{"The node", "", metrics},
 		{"Each other member", "peer", slices.Concat(peerMetrics, nodePeerMetrics)},
 		{"Each connected follower", "follower", followerMetrics},
+		{"Each listener", "listener", slices.Concat(listenerMetrics, listenerLimitMetrics)},
 		{"Each user source", "source", sourceMetrics},
 		{"Each bridge", "bridge", bridgeMetrics},
 		{"Each limit", "limit", limitMetrics},

@@ -59,6 +59,8 @@ type Status struct {
 
 	Load *inspect.Load `json:"load,omitempty"` // nil: the node runs an earlier release, or has just started
 
+	Listeners []inspect.Listener `json:"listeners,omitempty"` // nil: it has none, or runs an earlier release
+
 	Unordered Unordered `json:"unordered"`
 
 	Backups *schedule.Status `json:"backups,omitempty"` // nil: the node writes none by itself
@@ -157,6 +159,7 @@ func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Readin
 		Limits:      s.Limits,
 		Problems:    s.Problems,
 		Load:        s.Load,
+		Listeners:   s.Listeners,
 		History: &inspect.Stream{
 			Keep:    keepStream,
 			Bytes:   s.History.Bytes,

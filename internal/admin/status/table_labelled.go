@@ -107,6 +107,16 @@ var nodePeerMetrics = []metric{
 	},
 }
 
+// listenerMetrics are the metrics of each listener. The label "listener" has its name.
+var listenerMetrics = []metric{
+	{"Connections", "listener_connections", "Open connections of the listener, logged in or not."},
+}
+
+// listenerLimitMetrics are the further metrics of a listener that has a limit.
+var listenerLimitMetrics = []metric{
+	{"MaxConnections", "listener_max_connections", "The listener's max-connections; absent if it has none."},
+}
+
 // sourceMetrics are the metrics of each user source. The label "source" has its name.
 var sourceMetrics = []metric{
 	{"Asking", "source_asking", "Logins that wait for an answer from the user source."},

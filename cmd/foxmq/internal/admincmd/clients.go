@@ -40,8 +40,8 @@ filters. foxmq session list shows the sessions of disconnected clients.
 BACKLOG counts the messages that wait to be sent to a client. RECEIVED and SENT count the messages
 from it and to it since it connected.
 
-Only a client's own node knows its address, version of MQTT, time of connection and counters. A
-follower is asked for them only if --node or --client selects it.`
+Only a client's own node knows its address, listener, version of MQTT, time of connection and
+counters. A follower is asked for them only if --node or --client selects it.`
 
 // NewClients returns the command foxmq clients.
 func NewClients() *cobra.Command {
@@ -107,13 +107,13 @@ func bindClientFilter(cmd *cobra.Command) func() (*inspect.ClientQuery, error) {
 
 func writeClients(cmd *cobra.Command, list *clientList) error {
 	t := output.NewTable(cmd.OutOrStdout(),
-		"CLIENT\tUSER\tNODE\tADDRESS\tMQTT\tCONNECTED\tSUBSCRIPTIONS\tBACKLOG\tRECEIVED\tSENT")
+		"CLIENT\tUSER\tNODE\tADDRESS\tMQTT\tCONNECTED\tSUBSCRIPTIONS\tBACKLOG\tRECEIVED\tSENT\tLISTENER")
 	for _, c := range list.Data {
 		fmt.Fprintf(t, "%s\t%s\t%d\t", output.Printable(c.ClientID), output.Printable(cmp.Or(c.Username, "-")), c.Node)
 
 		// The node was not asked, or did not answer. A zero would look like a fact.
 		if c.ConnectedAt.IsZero() {
-			fmt.Fprint(t, "-\t-\t-\t-\t-\t-\t-\n")
+			fmt.Fprint(t, "-\t-\t-\t-\t-\t-\t-\t-\n")
 			continue
 		}
 
@@ -121,9 +121,9 @@ func writeClients(cmd *cobra.Command, list *clientList) error {
 		if c.IPAddress != "" {
 			address = net.JoinHostPort(c.IPAddress, strconv.Itoa(int(c.Port)))
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%d\n",
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\n",
 			output.Printable(address), cmp.Or(protocolNames[c.ProtoVer], "-"), c.ConnectedAt.Format(time.RFC3339),
-			c.Subscriptions, c.Queued, c.Received, c.Sent)
+			c.Subscriptions, c.Queued, c.Received, c.Sent, output.Printable(cmp.Or(c.Listener, "-")))
 	}
 	if err := t.Flush(); err != nil {
 		return err

@@ -55,6 +55,9 @@ func writeTable(w io.Writer, answers []answer, problems []inspect.Problem, hosts
 	if err := writeFollowersOf(w, nodes, verbose); err != nil {
 		return err
 	}
+	if err := writeListeners(w, nodes); err != nil {
+		return err
+	}
 	named := describe.WithHosts(w, hosts)
 	for _, s := range nodes {
 		writeLoad(named, s)
