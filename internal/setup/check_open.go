@@ -26,15 +26,15 @@ func (s *site) openings(h *host, contents map[string][]byte) (all []finding) {
 
 	if text, exists := contents[config.SettingsFile]; exists {
 		settings, _ := s.readSettings(h.file(config.SettingsFile), text)
+		sources := sourcesIn(text)
 		for _, l := range settings.clientListeners() {
 			if !l.hasTLS() && !l.isLocal() {
 				add(config.SettingsFile, l.String()+" has no TLS, so its clients send passwords in clear text",
 					"once they use TLS, "+l.howToClose())
 			}
-		}
-		for _, l := range openListeners(settings, text) {
-			add(config.SettingsFile, "a [[source]] admits the clients of "+l.String()+" without a password",
-				"unless that is meant, let the source's key listeners name only listeners on 127.0.0.1")
+			if doubt, remedy := judgeSources(sources, l); doubt != "" {
+				add(config.SettingsFile, doubt, remedy)
+			}
 		}
 		if settings.isOn("allow-anonymous-login") {
 			add(config.SettingsFile, "allow-anonymous-login admits clients without a password",
@@ -53,31 +53,50 @@ func (s *site) openings(h *host, contents map[string][]byte) (all []finding) {
 	return all
 }
 
-// openListeners returns the listeners on which a [[source]] lets in clients of other machines without a
-// password or a certificate. The node's own check warns of access rules that do.
-func openListeners(settings inForce, text []byte) (all []clientListener) {
-	var document map[string]any
-	_ = tomlfile.Decode(config.SettingsFile, withoutMark(text), &document) // a broken file opens nothing
-	sources, _ := document[config.SourcesKey].([]any)
+// source is a decoded [[source]] table.
+type source map[string]any
 
-	for _, l := range settings.clientListeners() {
-		opens := func(source any) bool { return admitsAnybody(source, l.name) }
-		isGuarded := l.needsCertificate || l.isLocal() && !l.hasProxies
-		if !isGuarded && slices.ContainsFunc(sources, opens) {
-			all = append(all, l)
-		}
+// sourcesIn returns those of a foxmq.toml, whose mistakes others report.
+func sourcesIn(text []byte) (all []source) {
+	var document map[string]any
+	_ = tomlfile.Decode(config.SettingsFile, withoutMark(text), &document) // a broken file has none
+
+	tables, _ := document[config.SourcesKey].([]any)
+	for _, table := range tables {
+		keys, _ := table.(map[string]any)
+		all = append(all, keys)
 	}
 	return all
 }
 
-// admitsAnybody reports whether a decoded [[source]] asks the clients of a listener for no password.
-func admitsAnybody(source any, name string) bool {
-	table, _ := source.(map[string]any)
-	served, isLimited := table["listeners"].([]any)
-	if isLimited && !slices.Contains(served, any(name)) {
-		return false
+func (s source) serves(l clientListener) bool {
+	names, isLimited := s["listeners"].([]any)
+	return !isLimited || slices.Contains(names, any(l.name))
+}
+
+func (s source) admitsAnybody() bool {
+	return s["allow-anonymous"] == true || s["unlisted-users"] == "all"
+}
+
+func (s source) hasPasswords() bool { return s["password-file"] != nil }
+
+// judgeSources reports a listener on which a source lets in clients of other machines without a password
+// or a certificate. The node's own check warns of access rules that do.
+func judgeSources(sources []source, l clientListener) (text, remedy string) {
+	serving := slices.DeleteFunc(slices.Clone(sources), func(s source) bool { return !s.serves(l) })
+
+	switch {
+	case l.needsCertificate:
+	case slices.ContainsFunc(serving, source.admitsAnybody) && (!l.isLocal() || l.hasProxies):
+		return "a [[source]] admits the clients of " + l.String() + " without a password",
+			"unless that is meant, let the source's key listeners name only listeners on 127.0.0.1"
+
+	// Imported sources do not know of the listener that setup adds, so their users could not move to TLS.
+	case l.flags == mqttsListener && len(serving) == 0 && slices.ContainsFunc(sources, source.hasPasswords):
+		return "no [[source]] serves " + l.String() + ", so the users of a password-file cannot log in there",
+			`add "mqtts" to their source's key listeners`
 	}
-	return table["allow-anonymous"] == true || table["unlisted-users"] == "all"
+	return "", ""
 }
 
 // howToClose says how the operator turns a listener off.

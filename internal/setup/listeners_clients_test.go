@@ -141,6 +141,17 @@ func TestATableThatOpensTheSiteWarnsOnce(t *testing.T) {
 	f.expectNoWarning(Request{})
 }
 
+func TestSetupSaysThatImportedUsersLackItsListener(t *testing.T) {
+	const source = "[[source]]\ntype = 'mosquitto'\npassword-file = '/etc/mosquitto/none'\n"
+	local := table("local", "mqtt", "127.0.0.1:1883")
+
+	f := emptySite(t)
+	f.write(commonSettings, local+source+"listeners = ['local', 'mqtts']")
+	f.expectNoWarning(Request{Hosts: []string{"a"}})
+	f.write(commonSettings, local+source+"listeners = ['local']")
+	f.run(Request{}, `add "mqtts" to their source's key listeners`)
+}
+
 func TestOneCertificateOfATableMustNameTheHost(t *testing.T) {
 	other := emptySite(t)
 	other.run(Request{Hosts: []string{"mqtt.example.org"}})
