@@ -71,7 +71,8 @@ func (s *site) require(common map[string][]byte, name, first string) error {
 // isLeftover reports whether a file is one that an editor or a file manager has made for itself, or a
 // node for git.
 func isLeftover(name string) bool {
-	return name == identity.GitIgnoreFile || matchesAny(path.Base(name), "*~", ".*.sw?", ".#*", "#*#", ".DS_Store", "._*")
+	return name == identity.GitIgnoreFile ||
+		matchesAny(path.Base(name), "*~", ".*.sw?", ".#*", "#*#", ".DS_Store", "._*")
 }
 
 func isKeyFile(name string) bool { return matchesAny(name, "key_*.pem") }
