@@ -55,28 +55,6 @@ func (t *translation) addLimits() {
 	}
 }
 
-// addConnectionLimit gives the node room for the clients of all its listeners. In Mosquitto, each
-// listener has its own limit.
-func (t *translation) addConnectionLimit(listeners []*listener) {
-	var sum, unlimited int64
-	var limited []option
-	for _, l := range listeners {
-		o := l.options.take("max_connections")
-		if n := t.number(o); n > 0 {
-			sum += n
-			limited = append(limited, o)
-		} else {
-			unlimited = usualConnections
-		}
-	}
-
-	total := min(sum+unlimited, maxCount)
-	for _, o := range limited {
-		t.settings["max-connections"] = total
-		t.note(o, fmt.Sprintf("now max-connections = %d (for all listeners together; none has its own limit)", total))
-	}
-}
-
 // number returns an option's number, or 0 if the option is not set.
 func (t *translation) number(o option) int64 {
 	if o.value == "" {

@@ -29,7 +29,6 @@ type translation struct {
 	global, unnamed    section // unnamed is Mosquitto's default listener
 	listeners, bridges []*section
 	perListener        bool
-	ipv4, ipv6         bool // whether a listener has an address of that version, other than ::1
 	dir                string
 	note               func(o option, difference string)
 	settings           table   // foxmq.toml

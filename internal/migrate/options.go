@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/foxmq/foxmq/internal/listener"
 )
 
 // anyOf matches a whole text against any of the expressions in a list that is separated by
@@ -58,13 +60,9 @@ var (
 
 	// kinds are FoxMQ's listeners for each protocol, by whether they use TLS.
 	kinds = map[string]map[bool]string{
-		"mqtt":       {false: "mqtt", true: "mqtts"},
-		"websockets": {false: "websockets", true: "secure-websockets"},
+		"mqtt":       {false: listener.MQTT, true: listener.MQTTS},
+		"websockets": {false: listener.WebSockets, true: listener.SecureWebSockets},
 	}
-
-	// unreached are the networks that cannot reach Mosquitto at an address where FoxMQ listens for
-	// both IPv4 and IPv6.
-	unreached = map[string][]string{"0.0.0.0": {"2000::/3", "8000::/1"}, "::": {"0.0.0.0/0"}}
 
 	// consequences say what users will notice of an option NAME=VALUE that has no counterpart.
 	consequences = map[string]string{

@@ -32,12 +32,10 @@ const (
 // An attempt is "URL CLIENT_ID TOPIC BYTES": a client publishes, and must get its own message. The
 // client "cert" has ann's certificate, and "nameless" one without a common name.
 // Both brokers allow those in yes, and neither those in no.
-// Only Mosquitto allows those in lost, and the import must say why.
 var configurations = map[string]struct {
 	text    string
 	more    map[string]string
 	yes, no []string
-	lost    map[string]string
 }{
 	"container": {
 		text: "persistence true\nlog_dest stdout\nlistener P1 127.0.0.1\nallow_anonymous true",
@@ -104,13 +102,49 @@ var configurations = map[string]struct {
 	},
 	"socket first": {
 		text: "per_listener_settings true\nlistener 0 s\nallow_anonymous true\nlistener P1 127.0.0.1\nallow_anonymous true\nacl_file acl",
-		yes:  []string{"HOST:P1 c public/a 1", "unix://DIR/s c public/a 1"}, no: []string{"HOST:P1 c a 1"},
-		lost: map[string]string{"unix://DIR/s c a 1": ":2: listener: no longer open to all"},
+		yes:  []string{"HOST:P1 c public/a 1", "unix://DIR/s c a 1"}, no: []string{"HOST:P1 c a 1"},
 	},
 	"per listener": {
 		text: "per_listener_settings true\nlistener P1 127.0.0.1\nallow_anonymous true\nlistener P2 127.0.0.1\npassword_file passwd",
-		yes:  []string{"ann:secret@HOST:P2 c a 1"}, no: []string{"HOST:P2 c a 1"},
-		lost: map[string]string{"HOST:P1 c a 1": ":2: listener: left out"},
+		yes:  []string{"ann:secret@HOST:P2 c a 1", "HOST:P1 c a 1", "ann:wrong@HOST:P1 c a 1"},
+		no:   []string{"HOST:P2 c a 1", "ann:wrong@HOST:P2 c a 1"},
+	},
+	"open port beside certificates": {
+		text: "per_listener_settings true\nlistener P1 127.0.0.1\nallow_anonymous true\n" +
+			"listener P2 127.0.0.1" + mutualTLS + "acl_file acl",
+		yes: []string{"HOST:P1 c a 1", "ann@HOST:P1 c home/safe 1", "mqtts://HOST:P2 cert home/a 1"},
+		no:  []string{"mqtts://HOST:P2 cert home/safe 1", "mqtts://HOST:P2 c a 1"},
+	},
+	"own files for each listener": {
+		text: `per_listener_settings true
+			listener P1 127.0.0.1
+			password_file passwd
+			acl_file acl
+			listener P2 127.0.0.1
+			password_file other
+			acl_file other.acl
+			listener P3 127.0.0.1`,
+		more: map[string]string{"other.acl": "user ann\ntopic work/#\npattern public/#\n"},
+		yes:  []string{"ann:secret@HOST:P1 c home/a 1", "ann:other@HOST:P2 c work/a 1"},
+		no: []string{
+			"ann:secret@HOST:P1 c work/a 1", "ann:other@HOST:P2 c home/a 1", "ann:other@HOST:P1 c home/a 1",
+			"ann:secret@HOST:P2 c work/a 1", "ann:secret@HOST:P3 c home/a 1", "HOST:P3 c public/a 1",
+		},
+	},
+	"certificates on one of two ports": {
+		text: "allow_anonymous true\nlistener P1 127.0.0.1" + serverTLS + "listener P2 127.0.0.1" + requiredTLS,
+		yes:  []string{"mqtts://HOST:P1 c a 1", "mqtts://HOST:P2 cert a 1"}, no: []string{"mqtts://HOST:P2 c a 1"},
+	},
+	"certificates in browsers": {
+		text: "acl_file acl\nlistener P1 127.0.0.1\nlistener P2 127.0.0.1\nprotocol websockets\nsocket_domain ipv4" +
+			mutualTLS,
+		yes: []string{"wss://HOST:P2 cert home/a 1"},
+		no:  []string{"wss://HOST:P2 cert home/safe 1", "wss://ann@HOST:P2 c home/a 1"},
+	},
+	"patterns of Mosquitto 2.0": {
+		text: "listener P1 127.0.0.1\nallow_anonymous true\nacl_file old.acl",
+		more: map[string]string{"old.acl": "topic public/#\npattern plugs/plug-%c\n"},
+		yes:  []string{"HOST:P1 c plugs/plug-c 1"}, no: []string{"HOST:P1 c plugs/plug-d 1"},
 	},
 	"limits": {
 		text: `listener P1 127.0.0.1
@@ -130,8 +164,7 @@ var configurations = map[string]struct {
 	},
 	"sockets": {
 		text: "allow_anonymous true\nlistener P1 127.0.0.1 # sensors\nlistener P2 127.0.0.1\nprotocol websockets\nsocket_domain ipv4\nlistener P3 127.0.0.1\nlistener 0 s",
-		yes:  []string{"HOST:P1 c a 1", "ws://HOST:P2 c a 1", "unix://DIR/s c a 1"},
-		lost: map[string]string{"HOST:P3 c a 1": ":6: listener: left out"},
+		yes:  []string{"HOST:P1 c a 1", "ws://HOST:P2 c a 1", "unix://DIR/s c a 1", "HOST:P3 c a 1"},
 	},
 }
 
@@ -154,16 +187,11 @@ func TestSameRights(t *testing.T) {
 			s.allows("HOST:P1 c a 1", trust.Clone()) // Mosquitto answers only when all its listeners are open
 			expect("Mosquitto", true, c.yes...)
 			expect("Mosquitto", false, c.no...)
-			var lost, says []string
-			for attempt, why := range c.lost {
-				lost, says = append(lost, attempt), append(says, why)
-			}
-			expect("Mosquitto", true, lost...)
 			stop()
-			s.run("foxmq import mosquitto mosquitto.conf", 0, append(says, "user: no counterpart")...)
+			s.run("foxmq import mosquitto mosquitto.conf", 0, "user: no counterpart")
 			s.foxmq("")
 			expect("FoxMQ", true, c.yes...)
-			expect("FoxMQ", false, append(lost, c.no...)...)
+			expect("FoxMQ", false, c.no...)
 		})
 	}
 }
@@ -172,6 +200,7 @@ func TestSameRights(t *testing.T) {
 func (s *site) credentials() *tls.Config {
 	s.write("acl", acl)
 	s.run("mosquitto_passwd -c -b passwd ann secret", 0)
+	s.run("mosquitto_passwd -c -b other ann other", 0)
 	kit.WriteCertificate(s, s.dir+"/server.crt", s.dir+"/server.key")
 	roots, err := tlsutil.ReadAuthorities(s.dir+"/server.crt", nil)
 	kit.Must(s, err)
@@ -289,23 +318,31 @@ func TestSameBridge(t *testing.T) {
 	}
 }
 
-func TestCertbotsChainIsSent(t *testing.T) {
-	s := newSite(t)
-	const issue = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -addext subjectAltName=IP:127.0.0.1 "
-	s.run(issue+"-subj /CN=root -keyout root.key -out root.pem", 0)
-	s.run(issue+"-subj /CN=chain -keyout chain.key -out chain.pem -CA root.pem -CAkey root.key", 0)
-	s.run(issue+"-subj /CN=broker -keyout privkey.pem -out cert.pem -CA chain.pem -CAkey chain.key", 0)
-	full, err := s.command("cat cert.pem chain.pem").Output()
-	kit.Must(t, err)
-	kit.Must(t, os.WriteFile(s.dir+"/fullchain.pem", full, 0o600))
-	const publish = "mosquitto_pub -h 127.0.0.1 -p P1 --cafile root.pem -q 1 -t a -n"
-	stop := s.mosquitto("m.conf",
-		"allow_anonymous true\nlistener P1 127.0.0.1\ncertfile cert.pem\ncafile chain.pem\nkeyfile privkey.pem", "P1")
-	s.run(publish, 0)
-	stop()
-	s.run("foxmq import mosquitto m.conf", 0)
-	s.foxmq("")
-	s.run(publish, 0)
+func TestIntermediatesOfCAFileAreSent(t *testing.T) {
+	// Certbot's files have these names, and a fullchain.pem beside them.
+	for _, cert := range []string{"cert.pem", "broker.pem"} {
+		t.Run(cert, func(t *testing.T) {
+			s := newSite(t)
+			const issue = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes " +
+				"-addext subjectAltName=IP:127.0.0.1 "
+			s.run(issue+"-subj /CN=root -keyout root.key -out root.pem", 0)
+			s.run(issue+"-subj /CN=chain -keyout chain.key -out chain.pem -CA root.pem -CAkey root.key", 0)
+			s.run(issue+"-subj /CN=broker -keyout privkey.pem -out "+cert+" -CA chain.pem -CAkey chain.key", 0)
+			full, err := s.command("cat " + cert + " chain.pem").Output()
+			kit.Must(t, err)
+			kit.Must(t, os.WriteFile(s.dir+"/fullchain.pem", full, 0o600))
+
+			const publish = "mosquitto_pub -h 127.0.0.1 -p P1 --cafile root.pem -q 1 -t a -n"
+			stop := s.mosquitto("m.conf",
+				"allow_anonymous true\nlistener P1 127.0.0.1\ncafile chain.pem\nkeyfile privkey.pem\ncertfile "+cert, "P1")
+			s.run(publish, 0)
+			stop()
+
+			s.run("foxmq import mosquitto m.conf", 0)
+			s.foxmq("")
+			s.run(publish, 0)
+		})
+	}
 }
 
 // The manual warns of this, and it is why the import sets unlisted-users and unlisted-names.

@@ -32,6 +32,13 @@ func FindIneffective(path string, s topic.Settings) []Ineffective {
 	return a.ineffective(s)
 }
 
+// Needs20 reports whether an ACL file has a pattern that allows something only in Mosquitto 2.0.
+func Needs20(path string) bool {
+	data, _ := files.ReadText(path)
+	a, err := parseACL(path, data)
+	return err == nil && a.partial() != ""
+}
+
 func (a *acl) ineffective(s topic.Settings) (found []Ineffective) {
 	if a == nil {
 		return nil
