@@ -248,6 +248,37 @@ func TestErrorsNameTheirSource(t *testing.T) {
 	}
 }
 
+func TestMistakesInListeners(t *testing.T) {
+	const table = "[[listener]]\nname = 'a'\naddress = ':1'\n"
+	const plain, secure = table + "kind = 'mqtt'\n", table + "kind = 'mqtts'\n"
+	for text, want := range map[string]string{
+		table:                                        ":1: [[listener]]: kind: want one of",
+		table + "kind = 'tcp'":                       ":4: [[listener]]: kind: want one of",
+		"[[listener]]\nname = 'a b'":                 "name: want up to 64",
+		"[[listener]]\nname = 'a'\nkind = 'ws'":      "address: want host:port",
+		plain + "port = 1":                           `:5: [[listener]]: unknown key "port"`,
+		plain + "max-connections = [1]":              ":5: [[listener]]: max-connections: want a string",
+		plain + "tls-client-ca-file = 'a'":           "the kind mqtt has no TLS",
+		plain + "proxy-protocol = true":              "needs trusted-proxies",
+		plain + "username-from-proxy = true":         "needs proxy-protocol",
+		plain + "trusted-proxies = ['::1', 'x']":     `"x" is not a network`,
+		secure + "tls-require-client-cert = true":    "needs tls-client-ca-file",
+		secure + "tls-cert-file = ['a', 'b']":        "one key file for each",
+		plain + strings.Replace(secure, "a", "A", 1): `unknown key "nAme"`,
+		plain + secure:                               "two [[listener]] tables have that name",
+		strings.Replace(plain, "'a'", "'mqtt'", 1):   "the listener of mqtt-addr has that name",
+	} {
+		if _, err := load(t, source{file: text}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+	}
+
+	program := Options{Listeners: []Listener{{Name: "a", Kind: "tcp", Address: ":1"}}}
+	if err := program.Validate(); err == nil || !strings.Contains(err.Error(), `listener "a": Kind: want one of`) {
+		t.Error(err)
+	}
+}
+
 func TestNoErrorRepeatsTheKey(t *testing.T) {
 	_, err := load(t, source{file: "secret-key = [\"5ec2e7\"]\n"})
 	if err == nil || strings.Contains(err.Error(), "5ec2e7") {

@@ -7,15 +7,14 @@ import (
 	"syscall"
 	"testing"
 
-	"go.uber.org/zap"
-
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/platform"
 )
 
 // A client without an MQTT keep alive may be silent, so TCP's probes must detect that it has gone.
 func TestTCPProbesSilentClients(t *testing.T) {
-	l, err := (&Set{cfg: Config{Log: zap.NewNop(), Network: platform.System}}).listenTCP("clients",
-		"test", "127.0.0.1:0")
+	s := &Set{cfg: Config{Guard: iplimit.New(iplimit.Config{}), Network: platform.System}}
+	l, err := s.openSocket(&planned{}, "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -181,7 +181,7 @@ func TestAFloodOfRefusalsHidesNoOtherCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
 		s := &Set{cfg: Config{Log: zap.New(core)}}
-		report := s.reporter("test", withWebCause)
+		report := s.reporter(&planned{}, withWebCause)
 		from := &net.TCPAddr{IP: loopback.AsSlice()}
 
 		for range 1000 {

@@ -51,6 +51,8 @@ func (t *translation) addLimits() {
 			t.settings["max-inflight"] = min(n, math.MaxUint16)
 		case l.name == "message_size_limit" && n > usualPayload:
 			t.settings["max-packet-size"] = maxPacket // unless max_packet_size, which comes next, is set
+		case l.name == "sys_interval" && n <= 0:
+			delete(t.settings, "mosquitto-statistics") // it would have no effect
 		}
 	}
 }

@@ -148,9 +148,6 @@ func (t *translation) replaceInterface(line option, host string) string {
 	if err != nil {
 		return host
 	}
-	if found.Flags&net.FlagLoopback != 0 {
-		return "localhost"
-	}
 
 	addresses, _ := found.Addrs() // none after an error
 	for _, address := range addresses {

@@ -49,7 +49,7 @@ func TestWebSocketsMayNameAnInterface(t *testing.T) {
 	}
 
 	got, err := translate(t, "listener 1 "+all[0].Name+"\nprotocol websockets")
-	if err != nil || !strings.Contains(got, "websockets-addr = 'localhost:1'") {
+	if err != nil || !strings.Contains(got, "websockets-addr = '127.0.0.1:1'") {
 		t.Errorf("%v\n%s", err, got)
 	}
 }

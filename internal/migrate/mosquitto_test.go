@@ -115,6 +115,7 @@ func TestDifferencesAreReported(t *testing.T) {
 		{bridge + "keepalive_interval 0\npassword p", "keep-alive = '5s'", "password"},
 		{bridge + `topic b out "" ""`, "filter = 'b'\nmax-qos = 0\nto = 'b'", "left out"},
 		{bridge + "topic # out 1", "filter = '#'\nmax-qos = 1\nto = '{#}'\n\n[[bridge.out]]", "left out"},
+		{"sys_interval 0", "sys-interval = 0\n", "mosquitto-statistics"},
 		{"max_inflight_messages 2", "max-inflight-out = 2\n", "max-inflight ="},
 		{"max_inflight_messages 0", "max-inflight = 65535\nmax-inflight-out = 1024\n", "no counterpart"},
 		{"max_queued_messages 70000", "max-queued-messages = 70000\n", "stays"},

@@ -77,6 +77,24 @@ func TestTheFirstAccessRuleDecides(t *testing.T) {
 	}
 }
 
+// Followers compare these bytes with those of members, which may run an earlier release.
+func TestOnlyRulesWithListenersHaveANewDigest(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "users.toml")
+	const rule = "[[access]]\naction = 'deny'\nnetworks = ['10.0.0.0/8']\n"
+	if err := os.WriteFile(path, []byte(rule+rule+"listeners = ['a']\n"+rule+"listeners = []"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Open(Config{UsersFile: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const released = "deny [10.0.0.0/8] [] []"
+	if got := string(s.AccessRules()); got != released+"\n"+released+" [a]\n"+released+" []\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestBadAccessRulesNameTheLine(t *testing.T) {
 	for rule, want := range map[string]string{
 		"users = ['a']":                                       `:3: action = "": want "allow", "deny" or "trust"`,
@@ -84,6 +102,7 @@ func TestBadAccessRulesNameTheLine(t *testing.T) {
 		"action = 'trust'\nclients = ['a']":                   `:3: action = "trust" needs networks`,
 		"action = 'deny'\nclients = ['*-old']":                `:3: "*-old": a * can stand only at the end`,
 		"action = 'deny'\nnetworks = ['10.0.*']":              `:3: "10.0.*" is not a network such as`,
+		"action = 'deny'\nlisteners = ['ws*']":                `:3: "ws*" is not the name of a listener`,
 		"action = 'deny'\nnetworks = ['']":                    `:3: "" is not a network`,
 		"action = 'deny'\nnetworks = ['::ffff:10.0.0.0/104']": `:3: "::ffff:10.0.0.0/104" is not a network`,
 		"action = 'allow'\nnetwork = ['10.0.0.0/8']":          `:5: unknown key`,

@@ -35,6 +35,7 @@ want postgresql ls /usr/lib/postgresql/*/bin/initdb
 want 'mariadb-server-core mariadb-client-core' test -x /usr/sbin/mariadbd
 want redis-server test -x /usr/bin/redis-server
 want nginx-light test -x /usr/sbin/nginx
+want haproxy test -x /usr/sbin/haproxy
 want kcat command -v kcat
 want curl command -v curl
 want rsync command -v rsync
