@@ -44,6 +44,8 @@ type Config struct {
 	Past   string        // if Disk has no data, the path of the data that the node has lost; "": the node is new
 	Policy driver.Policy // zero: the driver's defaults
 	Limits driver.Limits // zero: the driver's defaults
+	// HowToStartEmpty is that of recovery.Config.
+	HowToStartEmpty func() string
 	// Unusable is the ErrUnloadable or ErrDiverged of an earlier run on this data. If it is set, the
 	// node takes no part in the cluster, and only fetches a replacement.
 	Unusable error

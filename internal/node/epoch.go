@@ -224,6 +224,7 @@ func (n *Node) newRecovery() *recovery.Coordinator {
 		Empty:           n.recovered.Empty,
 		LacksState:      n.lacksState(),
 		Past:            n.lostDataPath(),
+		HowToStartEmpty: n.cfg.HowToStartEmpty,
 		NewClusterRound: n.newClusterRound(),
 		CheckpointRound: n.checkpointRound(),
 		Now:             n.cfg.Now,

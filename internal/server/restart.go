@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/gossip"
@@ -13,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/shell"
 )
 
 // longestReplacePause limits the time between two replacements of the state. The node stops ordering
@@ -85,6 +87,21 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 		return false, err
 	}
 	return true, nil
+}
+
+// howToStartEmpty returns the command for members that have all lost their data, as the end of a hint. It
+// returns "" if foxmq found needs no flag, or needs credentials that only the operator can name.
+func (i *Instance) howToStartEmpty() string {
+	if command := i.id.ForgetCommand(); command != "" {
+		return "to start afresh, stop the nodes and run: " + command
+	}
+
+	c := i.config
+	hasCredentials := c.AdminToken != "" || c.AdminTokenFile != "" || i.listeners.AdminTLS() != nil
+	if i.admin == nil || hasCredentials || i.admin.Addr().String() == admin.DefaultAddr {
+		return ""
+	}
+	return "to start afresh, run: foxmq found --admin-addr " + shell.Quote(i.admin.Addr().String())
 }
 
 // isBadData reports whether err says that the node's data is outdated or damaged.

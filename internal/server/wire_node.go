@@ -48,6 +48,7 @@ func (i *Instance) nodeConfig(now *clock.Clock) node.Config {
 
 	c.Disk = i.disk()
 	c.Past = i.lostDataDir()
+	c.HowToStartEmpty = sync.OnceValue(i.howToStartEmpty)
 	c.History = streamRecords{i.history, i}
 	c.CheckpointPause = syncsPerCheckpoint * i.config.SyncInterval
 	c.Unusable = i.server.replacing.unusable

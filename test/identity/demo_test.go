@@ -111,3 +111,38 @@ func TestADemoStartsAfreshWithANewBook(t *testing.T) {
 	paste(t, `rm -r .*`, s.machines[1].Said())
 	s.runDemo()
 }
+
+// awaitLoss waits until a node says that all data is lost, and returns what it says.
+func (m *machine) awaitLoss() (why string) {
+	m.t.Helper()
+	m.Await("says that there was data", func() bool {
+		_, why = m.Ready()
+		return strings.Contains(why, "all members have lost their data")
+	})
+	return why
+}
+
+func TestADemoStartsAfreshWithoutItsData(t *testing.T) {
+	for _, nodes := range []int{1, 2} {
+		s := newDemo(t, nodes)
+		s.runDemo()
+
+		remove(t, s.machines[0].path("data"))
+		s.startDemo()
+		why := s.machines[0].awaitLoss()
+		s.stop()
+		paste(t, `rm -r .*`, why)
+		s.runDemo()
+	}
+}
+
+func TestNodesWithTheirOwnDirectoriesStartAfreshByFound(t *testing.T) {
+	s := found(t)
+	s.stop()
+	s.startElsewhere()
+
+	paste(t, `foxmq found .*`, s.machines[2].awaitLoss())
+	for _, m := range s.machines {
+		m.WaitReady()
+	}
+}

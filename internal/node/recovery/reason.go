@@ -150,9 +150,15 @@ func (c *Coordinator) lostAll(p *driver.Status) string {
 	if groups := c.groupByBackup(p); len(groups.same) > 0 {
 		return "waiting for the state of " + c.name(groups.same) + ", restored from a backup"
 	}
-	const remedy = "; restore it or a backup on all nodes, or run foxmq found to start empty"
+
+	how := "run foxmq found to start empty"
+	if c.cfg.HowToStartEmpty != nil {
+		how = cmp.Or(c.cfg.HowToStartEmpty(), how)
+	}
+	remedy := "; restore it or a backup on all nodes, or " + how
 	if c.cfg.Past != "" {
-		return fmt.Sprintf(AllLost+": node %d's was in %s"+remedy, c.cfg.List.Members[c.cfg.Self].Number, c.cfg.Past)
+		self := c.cfg.List.Members[c.cfg.Self].Number
+		return fmt.Sprintf("%s: node %d's was in %s%s", AllLost, self, c.cfg.Past, remedy)
 	}
 	return AllLost + remedy
 }

@@ -86,6 +86,10 @@ type Config struct {
 	NewClusterRound uint64
 	CheckpointRound uint64 // the round of the checkpoint on disk; 0: there is none
 
+	// HowToStartEmpty returns the advice for members that have all lost their data. If it is nil or
+	// returns "", the advice is a plain foxmq found.
+	HowToStartEmpty func() string
+
 	Past   string // where the node's data was before; "": it never had any
 	Now    func() int64
 	Logger *zap.Logger
