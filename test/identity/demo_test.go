@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"encoding/pem"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
@@ -145,4 +147,18 @@ func TestNodesWithTheirOwnDirectoriesStartAfreshByFound(t *testing.T) {
 	for _, m := range s.machines {
 		m.WaitReady()
 	}
+}
+
+// The original FoxMQ needs no --tls-key-file for such a certificate.
+func TestACertificateMayBeOfTheNodesKey(t *testing.T) {
+	s := newDemo(t, 1)
+	m := s.machines[0]
+	key, err := addressbook.LoadKey(m.path("key_0.pem"))
+	kit.Must(t, err)
+	der, err := tlsutil.SelfSigned(key, []string{"localhost"})
+	kit.Must(t, err)
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	kit.Must(t, os.WriteFile(m.path("key_0.crt"), text, 0o600))
+
+	s.runDemo("--mqtts", "--mqtts-addr", "127.0.0.1:0", "--tls-cert-file", m.path("key_0.crt"))
 }
