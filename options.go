@@ -290,8 +290,10 @@ type Options struct {
 	LevelDelay time.Duration `flag:"level-delay" group:"Cluster" default:"5m" from:"1s" to:"30d" only:"member" unless:"hold-level" help:"how long the cluster waits after the last node's upgrade before it raises its machine level"`
 
 	// What happens to messages while there is no quorum. "hold": they wait until they are ordered.
-	// "local": this node's own clients also receive them at once, unordered and at QoS 0.
-	StallDispatch string `flag:"stall-dispatch" group:"Cluster" is:"what" default:"hold" of:"hold,local" help:"what happens to messages without a quorum: hold (they wait), or local (this node's clients also get them at once, unordered)"`
+	// "local": this node's own clients also receive them at once, unordered and at QoS 0. "pass": like
+	// "local", but messages at QoS 0 also reach persistent sessions, and never arrive later. A full
+	// disk counts as a lost quorum.
+	StallDispatch string `flag:"stall-dispatch" group:"Cluster" is:"what" default:"hold" of:"hold,local,pass" help:"what happens to messages without a quorum: hold (they wait), local (this node's clients also get them at once, unordered), or pass (like local, but QoS 0 does not wait)"`
 
 	// How much message history this node keeps, for subscribers that read the past and for
 	// receipts: a time, a size, or both (the limit reached first applies). "off" deletes the

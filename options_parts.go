@@ -127,7 +127,8 @@ func (o *Options) brokerConfig() broker.Fixed {
 		Sparkplug:          o.Sparkplug,
 		SysInterval:        o.SysInterval,
 		ConnectTimeout:     o.ConnectTimeout,
-		StallDispatchLocal: o.StallDispatch == "local",
+		StallDispatchLocal: o.StallDispatch == "local" || o.StallDispatch == "pass",
+		StallDispatchPass:  o.StallDispatch == "pass",
 
 		MosquittoStatistics: o.MosquittoStatistics,
 	}

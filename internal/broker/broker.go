@@ -139,6 +139,9 @@ func New(config Config) (*Broker, error) {
 		clock:     streamclock.NewTracker(b.stopwatch, b.caughtUp),
 		waiting:   waitingPublishes{byID: map[string]*waitingPublisher{}},
 		onMatch:   b.match,
+
+		earlySessions:  map[*client]*earlySession{},
+		passedRetained: map[string]*trackedPublish{},
 	}
 	return b, nil
 }

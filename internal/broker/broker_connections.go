@@ -37,6 +37,8 @@ type connTable struct {
 type unorderedConns struct {
 	key   fair.Key // of the latest one
 	count int
+
+	cleans bool // one of them has Clean Start
 }
 
 // enter adds a new connection to the table. If the broker is stopping or full, it returns that cause.
@@ -152,7 +154,8 @@ func (t *connTable) isNewest(c *client) bool {
 
 // adoptConnectKey gives a client that is not admitted yet the stream key of its CONNECT. The stream
 // keeps only commands with one key in order, and one that passed the CONNECT would have no effect.
-func (t *connTable) adoptConnectKey(c *client) {
+// It reports whether this CONNECT, or an earlier one that still waits, has Clean Start.
+func (t *connTable) adoptConnectKey(c *client, clean bool) (cleans bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -163,8 +166,10 @@ func (t *connTable) adoptConnectKey(c *client) {
 
 	if a := c.handshake.undecided.Load(); a != nil && !a.keyAdopted {
 		a.keyAdopted = true
-		t.unordered[c.id] = unorderedConns{c.streamKey, t.unordered[c.id].count + 1}
+		earlier := t.unordered[c.id]
+		t.unordered[c.id] = unorderedConns{c.streamKey, earlier.count + 1, earlier.cleans || clean}
 	}
+	return t.unordered[c.id].cleans
 }
 
 // releaseConnectKey ends the effect of adoptConnectKey on the client's later connections.

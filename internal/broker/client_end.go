@@ -188,7 +188,8 @@ func (c *client) endCommand(publishWill bool) *command.End {
 	if expiry := c.input.lastExpiry; expiry != nil {
 		cmd.HasExpiry, cmd.Expiry = true, *expiry
 	}
-	cmd.HasUnsent, cmd.Unsent = c.persistent || cmd.Failed, c.outbox.firstUnsent()
+	cmd.HasUnsent = (c.persistent || cmd.Failed) && !c.outbox.awaitsSession()
+	cmd.Unsent = c.outbox.firstUnsent()
 	return cmd
 }
 

@@ -174,6 +174,9 @@ type Fixed struct {
 	// once to this node's local (not persistent) sessions, at QoS 0, and not again when they
 	// are ordered.
 	StallDispatchLocal bool
+	// StallDispatchPass needs StallDispatchLocal. Messages at QoS 0 then reach persistent sessions and
+	// shared subscriptions too, and are ordered only to be retained (publish_pass.go).
+	StallDispatchPass bool
 
 	// SysInterval is the time between updates of the $SYS topics; 0 turns them off. The command
 	// line's default is 10 s. System, if not nil, returns further values for these topics. It is

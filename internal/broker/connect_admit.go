@@ -107,12 +107,14 @@ func (h *handshake) awaitAdmission(cmd *command.Connect, timeout <-chan time.Tim
 	for h.ctx.Err() == nil && !pace.Closed(h.admitted) {
 		// The messages of a client that has left must be in the stream before its next CONNECT.
 		gone := cmd.Mark != nil && c.outbox.gone.Load()
-		if c.expiry == 0 && (gone && cmd.Clean || c.broker.config.State.Stalled()) {
-			clean := h.startClean(cmd)
-			if clean {
-				h.hasty = true
-				c.broker.admitUnordered(c, cmd, gone)
-			}
+		stalled := c.broker.config.State.Stalled()
+		switch {
+		case c.expiry == 0 && (gone && cmd.Clean || stalled) && h.startClean(cmd):
+			h.hasty = true
+			c.broker.admitUnordered(c, cmd, gone)
+		case stalled && !gone && c.broker.admitsSessionsEarly():
+			h.hasty = true
+			c.broker.admitUnordered(c, cmd, false)
 		}
 
 		select {
@@ -238,12 +240,14 @@ func (b *Broker) admitUnordered(c *client, cmd *command.Connect, gone bool) {
 			return
 		}
 
-		b.conns.adoptConnectKey(c)
+		wasCleaned := b.conns.adoptConnectKey(c, cmd.Clean)
 		switch {
 		case gone:
 			b.admitGone(c)
 		case old != nil && old.number > c.number:
 			c.refuse(errOutdated)
+		case c.expiry > 0 || !cmd.Clean:
+			b.admitSessionEarly(c, !cmd.Clean && !wasCleaned && m.Stored(c.id))
 		default:
 			b.admit(c, nil)
 		}

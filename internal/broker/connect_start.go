@@ -133,7 +133,8 @@ func (h *handshake) awaitEarlyAttempts() {
 // the stream, as this one would, unless it can be admitted without a quorum.
 func (h *handshake) patience(earlier earlyAttempt) time.Duration {
 	config := &h.client.broker.config
-	if !earlier.loggedIn || h.client.expiry == 0 && config.State.Stalled() {
+	admitsEarly := h.client.expiry == 0 || h.client.broker.admitsSessionsEarly()
+	if !earlier.loggedIn || admitsEarly && config.State.Stalled() {
 		return earlyAttemptGrace
 	}
 	return config.ConnectTimeout

@@ -53,7 +53,11 @@ func (h *handshake) applied(d *dispatcher, r *effect.Result) {
 			c.refuse(errLevelRose)
 			return
 		}
-		d.admit(c, r.Effects[made].Session)
+		if c.outbox.awaitsSession() {
+			d.continueSession(c, r.Effects[made].Session)
+		} else {
+			d.admit(c, r.Effects[made].Session)
+		}
 		d.upgradeWill(c)
 	case effect.Refused:
 		c.refuse(d.broker.idTaken())

@@ -76,6 +76,11 @@ type dispatcher struct {
 
 	waiting waitingPublishes // the clients' goroutines use it too
 
+	// These are empty without Config.StallDispatchPass.
+	earlySessions  map[*client]*earlySession
+	waitingFilters topic.Trie[waitingFilter, subscription]
+	passedRetained map[string]*trackedPublish // by topic: the last one that was passed on, until it is ordered
+
 	// For the report of a bug: the current result, and the client that was served last for it.
 	result  *effect.Result
 	serving *client
@@ -399,7 +404,11 @@ func (d *dispatcher) match(c *client, s subscription) {
 		}
 		s.qos = 0 // the message keeps its own QoS, by which a drop counts as a loss
 	}
+	d.addHit(c, s)
+}
 
+// addHit records that a subscription gets the current message.
+func (d *dispatcher) addHit(c *client, s subscription) {
 	h := &c.routes.hit
 	if h.serial != d.serial {
 		*h = hit{serial: d.serial}

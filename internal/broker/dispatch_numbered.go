@@ -10,7 +10,7 @@ import (
 // this node.
 func (d *dispatcher) sendTo(effect *effect.Effect, now int64) {
 	c := d.clientOf(effect)
-	if c == nil {
+	if c == nil || d.wasPassed(c, effect.Delivery) {
 		return
 	}
 	if d.lazy != nil && effect.Delivery.QoS == 0 {

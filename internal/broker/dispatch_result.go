@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math"
 	"slices"
 
 	"go.uber.org/zap"
@@ -91,6 +92,10 @@ func (t *trackedPublish) applied(d *dispatcher, r *effect.Result) {
 	// The first effects come from timers that were due, such as wills, and not from this publish.
 	d.effects(r, r.Effects[:own])
 	d.earlySerial = d.waiting.remove(t)
+	if t.wasPassed() {
+		d.earlySerial = math.MaxUint64 // later subscriptions must not get it either
+		defer d.forgetPassed(t)
+	}
 	d.tracked = t
 	d.effects(r, r.Effects[own:])
 	d.earlySerial = 0
@@ -149,6 +154,7 @@ func (rel *releaser) applied(d *dispatcher, r *effect.Result) {
 // one command), and sends SUBACK or UNSUBACK after the last chunk. The effects that follow the
 // Subscribed effect are the retained messages for the chunk's subscriptions.
 func (r *request) applied(d *dispatcher, result *effect.Result) {
+	d.subscribed(r)
 	r.lost = r.lost || r.client.closeIfLost(result)
 	if r.lost {
 		d.effects(result, result.Effects)

@@ -43,6 +43,7 @@ type outbox struct {
 	unacked    bool                       // messages were in flight at the close; constant from then on
 	sparesJobs bool                       // the end counts against no job; constant once phase is closing
 	blocked    bool                       // see noteBlocked
+	early      bool                       // see expectSession; constant once phase is closing
 	releasing  int32                      // PUBRELs that the cluster is ordering
 	lastReport int64                      // when acknowledgements were last reported to the stream
 	reports    int32                      // how many reports are being ordered

@@ -63,3 +63,28 @@ func (o *outbox) admit(stored *effect.Session, resumed []session.Entry[outgoing]
 	close(c.handshake.admitted)
 	return true
 }
+
+// expectSession records that the client will be admitted before the state machine has given it its
+// persistent session. Call it before admit.
+func (o *outbox) expectSession() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.phase == connecting {
+		o.early = true
+	}
+}
+
+// awaitsSession reports whether expectSession was called, and takeSession was not.
+func (o *outbox) awaitsSession() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.early
+}
+
+// takeSession gives a connected client the persistent session that it has expected.
+func (o *outbox) takeSession(stored *effect.Session) {
+	o.whileConnected(func() {
+		o.early = false
+		o.session.SetUnsent(stored.Offered)
+	})
+}

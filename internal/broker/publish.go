@@ -351,6 +351,10 @@ func setMessage(m *command.Message, p *mqtt.Publish) {
 // submitChecked submits pub.publish, which has passed all checks but that of the node's memory.
 func (pub *publisher) submitChecked(p *mqtt.Publish, token effect.Token) error {
 	c := pub.client
+	pub.giveUpRetaining(token)
+	if !pub.publish.Message.Retain && pub.mayPass(token) {
+		return pub.pass(token)
+	}
 	if pub.lacksMemory() {
 		return pub.refuseForMemory(token)
 	}
@@ -394,6 +398,9 @@ func (pub *publisher) enterStream(token effect.Token) error {
 	if token.Kind > 0 {
 		pub.postpone(token)
 		return nil
+	}
+	if pub.mayPass(token) {
+		return pub.passUnretained(token)
 	}
 	if err := pub.pauseForBacklog(0); err != nil {
 		return err

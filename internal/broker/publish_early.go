@@ -38,16 +38,33 @@ func (pub *publisher) trackEarly(t *effect.Token) *trackedPublish {
 	if !c.broker.config.StallDispatchLocal {
 		return nil
 	}
-	if pub.publish.Message.Direct || pub.publish.Instructions != nil {
+	if !pub.mayBeEarly() {
 		return nil
 	}
 
 	f := pub.tracked(t)
-	f.early = &earlyCopy{}
-	if pub.publish.Message.HasExpiry {
-		f.early.arrived = c.broker.elapsed()
-	}
+	f.early = pub.newEarlyCopy()
 	return f
+}
+
+// mayBeEarly reports whether pub.publish can be delivered before it is ordered.
+func (pub *publisher) mayBeEarly() bool {
+	c, m := pub.client, &pub.publish.Message
+	if m.Direct || pub.publish.Instructions != nil {
+		return false
+	}
+
+	// The will of the client's previous connection may wait to be ordered, and would be its last word.
+	mayPassWill := c.hasWillOn(m.Topic) && c.handshake.undecided.Load() != nil
+	return !c.broker.config.StallDispatchPass || !mayPassWill
+}
+
+func (pub *publisher) newEarlyCopy() *earlyCopy {
+	e := &earlyCopy{}
+	if pub.publish.Message.HasExpiry {
+		e.arrived = pub.client.broker.elapsed()
+	}
+	return e
 }
 
 // tracked returns the trackedPublish that owns a token, and makes one if there is none.
@@ -107,6 +124,9 @@ func (d *dispatcher) deliverWaiting() {
 			break
 		}
 		d.earlyCount++
+		if d.broker.config.StallDispatchPass && f.early.message.QoS == 0 {
+			d.notePassed(f)
+		}
 		d.deliverUnordered(f)
 
 		if d.work >= wakeEvery {
@@ -118,17 +138,26 @@ func (d *dispatcher) deliverWaiting() {
 }
 
 // deliverUnordered queues a message that is not ordered yet for local sessions. Persistent sessions
-// get it when it is ordered.
+// get it when it is ordered, unless it is passed on.
 func (d *dispatcher) deliverUnordered(f *trackedPublish) {
-	c := f.client
-	m := f.early.message
-	m.Sender = &command.Sender{User: c.shownUser(), ClientID: c.id}
-	m.Properties = slices.Concat(withoutUnordered(m.Properties), unorderedProperty)
-
+	c, m := f.client, f.unorderedMessage()
 	d.early = f.early
-	d.traced = trace.Publication{Message: &m, From: c.traced(), Timeline: f.timeline}
-	d.deliver(&m, c.id, position{}, d.broker.elapsed())
+	d.traced = trace.Publication{Message: m, From: c.traced(), Timeline: f.timeline}
+
+	if f.early.passed || f.early.final {
+		d.passOn(f, m)
+	} else {
+		d.deliver(m, c.id, position{}, d.broker.elapsed())
+	}
 	d.early = nil
+}
+
+// unorderedMessage returns a copy of the message for the subscribers that get it early.
+func (f *trackedPublish) unorderedMessage() *command.Message {
+	m := f.early.message
+	m.Sender = &command.Sender{User: f.client.shownUser(), ClientID: f.client.id}
+	m.Properties = slices.Concat(withoutUnordered(m.Properties), unorderedProperty)
+	return &m
 }
 
 // gotEarly reports whether a subscription got the current message before it was ordered, or may

@@ -37,6 +37,10 @@ type earlyCopy struct {
 	place   *list.Element     // in waitingPublishes.undelivered
 	serial  uint64            // its number among the messages delivered early; 0 if it is none of them
 	ordered bool
+
+	// The apply goroutine owns these fields; see publish_pass.go.
+	passed bool // it has been passed on, and waits to be ordered
+	final  bool // it is passed on in place of being ordered
 }
 
 // add records a submitted publish, unless it is ordered already. It keeps the message's bytes.

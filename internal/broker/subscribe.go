@@ -256,6 +256,9 @@ func (d *dispatcher) subscribe(r *request, p *mqtt.Subscribe, indexes []int, ind
 		default:
 			replay.add(s.Filter, c.routes.subscriptions[s.Filter])
 			d.replaySystem(c, s.Filter, c.routes.subscriptions[s.Filter])
+			if passed := d.replayPassed(c, s.Filter, c.routes.subscriptions[s.Filter]); passed != nil {
+				r.replays = append(r.replays, passed)
+			}
 		}
 	}
 
@@ -405,6 +408,7 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 	}
 	delete(d.takers, c)
 	delete(d.returns, c)
+	d.forgetEarlySession(c)
 
 	var chunk filterChunk
 	for filter := range c.routes.subscriptions {

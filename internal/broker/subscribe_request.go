@@ -197,6 +197,10 @@ func (c *client) perform(r *request, steps requestSteps) error {
 		}
 	}
 
+	if err := r.subscribeEarly(); err != nil {
+		return err
+	}
+
 	// Snapshots begin when they are ordered. So do local subscriptions whose SUBACK waits for the
 	// cluster, or they would hold the client's messages that long. Later requests must not overtake them.
 	// Without a quorum that wait has no end, so these begin at once, and messages precede SUBACK.

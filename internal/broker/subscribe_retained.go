@@ -78,8 +78,9 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 		if known { // otherwise the client has unsubscribed meanwhile
 			r.after, more = m.SomeRetained(s.filter, r.after, &steps, func(kept replica.Retained) bool {
 				own := s.noLocal && kept.ClientID == c.id // [MQTT-3.8.3-3]
+				replaced := !r.persistent && !s.orderedOnly && d.passedRetained[kept.Message.Topic] != nil
 				e := d.retained(s.subscription, kept, now)
-				if r.wants(s.subscription, &kept) && !own && c.outbox.accepts(&e, kept.Index) {
+				if r.wants(s.subscription, &kept) && !own && !replaced && c.outbox.accepts(&e, kept.Index) {
 					traceQueued(&e)
 					batch = append(batch, e)
 					bytes += e.Size

@@ -78,6 +78,7 @@ func mosquittoDefaults() table {
 		"max-keep-alive":     0,
 		"denied-publish":     "drop",
 		"denied-subscribe":   "ignore",
+		"stall-dispatch":     "pass",
 		"strict-text":        true,
 
 		"mosquitto-statistics": true,

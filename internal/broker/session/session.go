@@ -71,6 +71,9 @@ func NewPersistent[M any](limits Limits, unsent uint64) *Session[M] {
 // connection or earlier.
 func (s *Session[M]) Unsent() uint64 { return s.unsent }
 
+// SetUnsent replaces the argument of NewPersistent. No numbered message may have been pushed yet.
+func (s *Session[M]) SetUnsent(unsent uint64) { s.unsent = unsent }
+
 // Entry is a message in the outbound queue.
 type Entry[M any] struct {
 	Message M
