@@ -18,7 +18,7 @@ import (
 // The built-in methods of MQTT 5's enhanced authentication. The second name is that of Azure
 // Event Grid.
 const (
-	methodSCRAM = "SCRAM-SHA-256"
+	MethodSCRAM = "SCRAM-SHA-256"
 	methodJWT   = "OAUTH2-JWT"
 )
 
@@ -136,7 +136,7 @@ func (c *client) callMethod(a *Attempt) (*Grant, error) {
 			return c.askLogins(a)
 		}
 		return g, err
-	case a.Method == methodSCRAM:
+	case a.Method == MethodSCRAM:
 		g, err = c.callLoginHook(config.Logins.SCRAM, a.Patience, a)
 		if err != nil {
 			return nil, err

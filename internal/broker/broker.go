@@ -140,6 +140,9 @@ func New(config Config) (*Broker, error) {
 		waiting:   waitingPublishes{byID: map[string]*waitingPublisher{}},
 		onMatch:   b.match,
 
+		unconfirmed: map[*client]fair.Key{},
+		keptKeys:    map[fair.Key]int{},
+
 		earlySessions:  map[*client]*earlySession{},
 		passedRetained: map[string]*trackedPublish{},
 	}
@@ -180,6 +183,9 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	group.Go(func() error { b.clock.Check(b.quit, b.CatchUp, b.config.State.Stalled); return nil })
 	if b.config.StallDispatchLocal {
 		group.Go(func() error { b.watchForStalls(ctx); return nil })
+	}
+	if b.config.Provision != nil {
+		group.Go(func() error { b.followStart(ctx); return nil })
 	}
 
 	group.Go(func() error {

@@ -156,11 +156,10 @@ func (c *client) submitEnd(publishWill bool) bool {
 	if !c.announced.Load() || c.endedInStream.Load() && c.claiming.Load() == nil {
 		return false
 	}
-	withdrawn := c.handshake.withdraw(publishWill)
+	withdrawn := c.handshake.reviseConnect(publishWill)
 	if withdrawn {
 		return false
 	}
-	c.handshake.amend(publishWill)
 
 	stream := c.broker.config.Stream
 	cmd, token := c.endCommand(publishWill), effect.Token{}

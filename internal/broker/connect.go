@@ -83,7 +83,10 @@ type admission struct {
 	connectRead   atomic.Bool  // the client's version and Maximum Packet Size are known
 	interruptedBy *cause.Cause // see recordInterruption; constant once the connection is closing
 
+	yields      bool // CONNECT has mqtt.YieldProperty
 	userOmitted bool // the level was too low for the command to name the client's user
+
+	provisional *provisional // nil unless the node has not caught up; constant after handshake.awaitNode
 
 	keyAdopted bool // see adoptConnectKey; guarded by connTable.mu
 }
@@ -177,7 +180,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	if err := h.identify(p); err != nil {
 		return err
 	}
-	if err := h.awaitNode(); err != nil {
+	if err := h.awaitNode(p); err != nil {
 		return err
 	}
 	c.broker.listRestoredIDs()
@@ -189,6 +192,9 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	h.noteSecrets(p, true)
+	if err := h.checkProvisionalLogin(); err != nil {
+		return err
+	}
 	h.normalized = h.needsUsualSpelling()
 	h.clean = p.CleanStart || h.meetsNamesake()
 

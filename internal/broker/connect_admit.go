@@ -23,7 +23,7 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	}
 
 	h.awaitOldConnection()
-	if p.ClientID != "" && !c.broker.config.Alone() {
+	if p.ClientID != "" && !c.broker.config.Alone() && h.provisional == nil {
 		h.awaitElsewhere()
 	}
 
@@ -33,13 +33,11 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	cmd.ClientID = c.id
 	cmd.Clean = h.clean
 	cmd.Expiry = c.expiry
-	cmd.Yields = p.UserProperties.Get(mqtt.YieldProperty) == "1" && c.broker.supports(level.Yields)
-	h.userOmitted = c.shownUser() != "" && !c.broker.config.NamesUsers()
-	if !h.userOmitted {
-		cmd.User = c.submittedUser()
+	h.yields = p.UserProperties.Get(mqtt.YieldProperty) == "1"
+	if h.provisional != nil {
+		return h.admitProvisionally(p, cmd)
 	}
-	c.addWillCheck(cmd)
-	cmd.Bound = c.broker.config.BindClientIDs && c.broker.supports(level.BoundClientIDs)
+	h.describeClient(h.admission)
 
 	order := func() error {
 		h.reviewOldWill()
@@ -48,7 +46,7 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 		}
 		h.hasty = c.source.HasInput()
 		if p.ClientID != "" && c.broker.supports(level.LateConnects) {
-			cmd.Mark = h.streamMark()
+			cmd.Mark = h.markOf(h.admission)
 			cmd.Mark.Gone = h.lookForHangUp()
 		}
 		h.submitConnect(cmd)
@@ -58,6 +56,20 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 		return h.inTurn(timeout, order)
 	}
 	return order()
+}
+
+// describeClient sets the fields of the CONNECT that depend on the machine level.
+func (h *handshake) describeClient(a *admission) {
+	c, cmd := h.client, &a.command
+	cmd.Yields = a.yields && c.broker.supports(level.Yields)
+	cmd.Bound = c.broker.config.BindClientIDs && c.broker.supports(level.BoundClientIDs)
+
+	a.userOmitted = c.shownUser() != "" && !c.broker.config.NamesUsers()
+	cmd.User = ""
+	if !a.userOmitted {
+		cmd.User = c.submittedUser()
+	}
+	c.addWillCheck(cmd)
 }
 
 // lookForHangUp is client.checkHangUp, without a system call for a socket that has no input.
@@ -229,27 +241,31 @@ func (d *dispatcher) refuseIfBarred(c *client) bool {
 // admitUnordered connects a client before its CONNECT is ordered, unless its client id is known to
 // belong to another user. The argument gone says that the client has hung up.
 func (b *Broker) admitUnordered(c *client, cmd *command.Connect, gone bool) {
-	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		if c.handshake.undecided.Load() == nil {
-			return // the CONNECT has been applied meanwhile
-		}
+	admit := func(m *replica.Machine) { b.admitWith(m, c, cmd, gone) }
+	_ = b.config.State.Do(admit) // fails only if the node has stopped
+}
 
-		old := b.byID[c.id]
-		if m.Bars(cmd) || b.isBarredBy(cmd, old) {
-			c.refuse(b.idTaken())
-			return
-		}
+// admitWith is admitUnordered on the apply goroutine.
+func (b *Broker) admitWith(m *replica.Machine, c *client, cmd *command.Connect, gone bool) {
+	if c.handshake.undecided.Load() == nil {
+		return // the CONNECT has been applied meanwhile
+	}
 
-		wasCleaned := b.conns.adoptConnectKey(c, cmd.Clean)
-		switch {
-		case gone:
-			b.admitGone(c)
-		case old != nil && old.number > c.number:
-			c.refuse(errOutdated)
-		case c.expiry > 0 || !cmd.Clean:
-			b.admitSessionEarly(c, !cmd.Clean && !wasCleaned && m.Stored(c.id))
-		default:
-			b.admit(c, nil)
-		}
-	})
+	old := b.byID[c.id]
+	if m.Bars(cmd) || b.isBarredBy(cmd, old) {
+		c.refuse(b.idTaken())
+		return
+	}
+
+	wasCleaned := b.conns.adoptConnectKey(c, cmd.Clean)
+	switch {
+	case gone:
+		b.admitGone(c)
+	case old != nil && old.number > c.number:
+		c.refuse(errOutdated)
+	case c.expiry > 0 || !cmd.Clean:
+		b.admitSessionEarly(c, !cmd.Clean && !wasCleaned && m.Stored(c.id))
+	default:
+		b.admit(c, nil)
+	}
 }

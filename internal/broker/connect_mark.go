@@ -112,13 +112,15 @@ func (h *handshake) date(conn net.Conn) {
 }
 
 // wasQueued reports whether the connection may have waited long before it was accepted.
-func (h *handshake) wasQueued() bool { return h.client.since-h.mark.at > longQueued }
+func (h *handshake) wasQueued() bool { return h.mark.isLongBefore(h.client.since) }
 
-// streamMark returns the connection's mark for its CONNECT.
-func (h *handshake) streamMark() *command.Mark {
-	at, known := h.client.broker.streamTime(max(h.mark.at, h.began))
+func (k mark) isLongBefore(accepted int64) bool { return accepted-k.at > longQueued }
+
+// markOf returns the connection's mark for its CONNECT.
+func (h *handshake) markOf(a *admission) *command.Mark {
+	at, known := h.client.broker.streamTime(max(a.mark.at, a.began))
 	if !known { // a lone node that has ordered nothing yet
 		at = math.MaxInt64 // the state machine takes its own time instead
 	}
-	return &command.Mark{Index: h.mark.index, Time: max(0, at), Queued: h.wasQueued()}
+	return &command.Mark{Index: a.mark.index, Time: max(0, at), Queued: a.mark.isLongBefore(h.client.since)}
 }

@@ -9,14 +9,16 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/listener/cause"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // A starting node has old users, bans and levels, or none. So it judges no CONNECT until it has
-// caught up once. The attempts that arrive before then are early attempts. They wake in any order,
-// and must be put back in order, or one that its client has abandoned could take over a later one.
-// The same holds for the attempts that a frozen node finds in its listeners' queues.
+// caught up once, unless provisionally (connect_provisional.go). The attempts that arrive before then
+// are early attempts. They wake in any order, and must be put back in order, or one that its client
+// has abandoned could take over a later one. The same holds for the attempts that a frozen node finds
+// in its listeners' queues.
 
 // earlyAttemptGrace is how long a client that has logged in waits for the logins of early attempts
 // with its ID.
@@ -33,7 +35,7 @@ func (b *Broker) caughtUp() bool {
 }
 
 // awaitNode waits until the node can judge the client. It returns an error if the node admits none.
-func (h *handshake) awaitNode() error {
+func (h *handshake) awaitNode(p *mqtt.Connect) error {
 	c := h.client
 	if h.wasQueued() || !c.broker.caughtUp() {
 		c.broker.earlyAttempts.add(c)
@@ -47,12 +49,12 @@ func (h *handshake) awaitNode() error {
 
 	// A node that has withdrawn says so at once, so that the client tries another one.
 	if h.nodeAdmits() && !c.broker.caughtUp() {
-		if err := h.awaitCatchUp(); err != nil {
+		if err := h.awaitCatchUp(p); err != nil {
 			return err
 		}
 	}
 
-	if !h.nodeAdmits() || !c.broker.caughtUp() {
+	if !h.nodeAdmits() || !c.broker.caughtUp() && h.provisional == nil {
 		return errWithdrawn
 	}
 	if refusal := c.broker.config.Refusal; refusal != nil {
@@ -68,7 +70,7 @@ func (h *handshake) nodeAdmits() bool {
 	return admits == nil || admits(h.client.program != nil)
 }
 
-func (h *handshake) awaitCatchUp() error {
+func (h *handshake) awaitCatchUp(p *mqtt.Connect) error {
 	c := h.client
 	b := c.broker
 
@@ -77,13 +79,22 @@ func (h *handshake) awaitCatchUp() error {
 	stop := c.source.WatchHangUpAfter(0, func() { c.close(cause.Left) })
 	defer stop()
 
-	select {
-	case <-b.config.CaughtUp():
-	case <-h.ctx.Done():
-		return net.ErrClosed
-	case <-time.After(b.config.ConnectTimeout):
-		b.counters.ConnectTimeouts.Add(1)
-		return errStarting
+	var poll <-chan time.Time
+	if b.config.Provision != nil {
+		poll = time.Tick(quorumPoll)
+	}
+
+	timeout := time.After(b.config.ConnectTimeout)
+	for !b.caughtUp() && !h.tryProvision(p) {
+		select {
+		case <-b.config.CaughtUp():
+		case <-poll:
+		case <-h.ctx.Done():
+			return net.ErrClosed
+		case <-timeout:
+			b.counters.ConnectTimeouts.Add(1)
+			return errStarting
+		}
 	}
 
 	// The watch misses a hang-up behind further packets. Without a mark, nothing else would keep

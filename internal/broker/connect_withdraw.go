@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -18,6 +19,30 @@ func (h *handshake) mustBeOrdered(a *admission, owes bool) bool {
 		return false
 	}
 	return owes || !h.client.broker.config.State.Stalled()
+}
+
+// reviseConnect withdraws or amends the CONNECT of a connection that has ended.
+func (h *handshake) reviseConnect(publishWill bool) (withdrawn bool) {
+	c := h.client
+	revise := func() {
+		withdrawn = h.withdraw(publishWill)
+		if !withdrawn && c.unconfirmed() == nil {
+			h.amend(publishWill)
+		}
+	}
+	if c.unconfirmed() == nil {
+		revise()
+		return withdrawn
+	}
+
+	// The apply goroutine may confirm a provisional CONNECT at any time, which changes it.
+	_ = c.withState(func(*replica.Machine) { // fails only if the node has stopped
+		revise()
+		if withdrawn {
+			c.broker.releaseKey(c)
+		}
+	})
+	return withdrawn
 }
 
 // withdraw takes back the CONNECT of a connection that has ended, if that is possible and loses

@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -75,6 +76,10 @@ type dispatcher struct {
 	earlySerial uint64     // what waitingPublishes.remove has returned for the current message
 
 	waiting waitingPublishes // the clients' goroutines use it too
+
+	// The provisional clients, also those that have left, with the key of their commands.
+	unconfirmed map[*client]fair.Key
+	keptKeys    map[fair.Key]int // how many of them have each key
 
 	// These are empty without Config.StallDispatchPass.
 	earlySessions  map[*client]*earlySession
@@ -362,6 +367,9 @@ func (d *dispatcher) deliverToHits(m *command.Message, at position, now int64) {
 		d.serving = c
 		h := &c.routes.hit
 		if h.gotEarly && c.routes.snapshots == 0 { // during a snapshot, the client needs the ordered copy too
+			continue
+		}
+		if len(d.unconfirmed) > 0 && at.index > 0 && c.skipsOld(m, at.time) {
 			continue
 		}
 

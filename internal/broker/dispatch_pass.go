@@ -144,7 +144,8 @@ func (d *dispatcher) holderOf(s *replica.Subscriber) *client {
 	}
 
 	early := d.earlySessions[c]
-	if c.routes.name == s.Conn || early != nil && early.resumes {
+	isOrdered := c.routes.name != command.Conn{}
+	if isOrdered && c.routes.name == s.Conn || early != nil && early.resumes {
 		return c
 	}
 	return nil

@@ -39,7 +39,7 @@ func asksForSenders(p *mqtt.Connect) bool {
 // from all its messages. Direct messages always lose them: they may precede the SUBSCRIBE.
 func (c *client) withSender(properties []byte, m *command.Message, named bool) []byte {
 	trustsSenders := named || m.Direct || c.wantsSenders.Load()
-	if trustsSenders && bytes.Contains(properties, []byte(senderProperty)) && c.broker.supports(level.Senders) {
+	if trustsSenders && bytes.Contains(properties, []byte(senderProperty)) && c.announcedLevel() >= level.Senders {
 		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool {
 			return name == senderUserProperty || name == senderClientProperty
 		})

@@ -16,14 +16,15 @@
 //	client          one connection: its state, last answers, end and log lines; the cause of its end,
 //	                and whether that repeats; panics in its work; clients of an embedding program
 //	connect         CONNECT: checks, takeover, waiting for a starting node, its mark and verdict,
-//	                admission, withdrawal, resuming a session, redirection
+//	                admission, also provisional or without a quorum; withdrawal, resuming a session,
+//	                redirection
 //	auth            logins, authentication methods (AUTH), permissions, denials, bans, offences;
 //	                the wills of connected clients when rules change
 //	trust           trust.toml: asking the gate's functions before a command is submitted, the
 //	                reasons of refusals, and changes of the rules
 //	receive         the reader's loop, and acknowledgements from the client
 //	publish         PUBLISH on its way into the stream, permissions and hooks for its instructions,
-//	                pauses, and the result that the publisher gets
+//	                pauses, delivery during a stall, and the result that the publisher gets
 //	notice          messages from the cluster to one connection
 //	claim           claims on names; a node that is cut off disconnects their holders
 //	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one

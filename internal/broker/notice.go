@@ -28,7 +28,7 @@ func (c *client) announceLevel(ack *mqtt.Connack) {
 		return
 	}
 	before := ack.UserProperties
-	ack.UserProperties = before.Add(levelProperty, decimal(c.broker.config.Level()))
+	ack.UserProperties = before.Add(levelProperty, decimal(c.announcedLevel()))
 	if c.maxPacket > 0 && !c.outbox.fits(len(ack.Append(nil, c.version))) {
 		ack.UserProperties = before
 	}
@@ -85,7 +85,7 @@ func (r *request) switchedOn(p *mqtt.Subscribe, property string, feature uint64)
 	for name, value := range p.UserProperties.All() {
 		switch {
 		case name != property:
-		case !r.client.broker.supports(feature):
+		case r.client.announcedLevel() < feature:
 			err = level.TooLow(feature, name)
 		case value != "1":
 			err = fmt.Errorf("%s has a value other than 1; set it to 1 or leave it out", name)

@@ -100,6 +100,9 @@ func (pub *publisher) process(p *mqtt.Publish, token effect.Token) error {
 		return err
 	}
 	pub.awaitSubscriptions()
+	if err := pub.awaitLevel(p); err != nil {
+		return err
+	}
 
 	if p.QoS > 0 {
 		fresh, err := pub.isFresh(p)
@@ -358,6 +361,7 @@ func (pub *publisher) submitChecked(p *mqtt.Publish, token effect.Token) error {
 	if pub.lacksMemory() {
 		return pub.refuseForMemory(token)
 	}
+	pub.noteProvisional(p, token)
 
 	// The state machine needs the packet identifier to recognize a repeat on a later connection.
 	pub.publish.PacketID = 0

@@ -21,7 +21,7 @@ import (
 // retained is left to the caller.
 func (pub *publisher) mayPass(token effect.Token) bool {
 	c, m := pub.client, &pub.publish.Message
-	if !c.broker.config.StallDispatchPass || m.QoS > 0 {
+	if m.QoS > 0 || !c.broker.config.StallDispatchPass && !pub.wouldBypass() {
 		return false
 	}
 	return pub.mayBeEarly() && !getsAnswer(token) && c.broker.config.State.Stalled()

@@ -38,6 +38,9 @@ type subscription struct {
 // retained message. SUBACK is sent when all subscriptions have begun.
 func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Subscriptions))
+	if err := c.awaitState(p); err != nil {
+		return err
+	}
 	if wantsReceipt(p) {
 		return c.sendReceipt(p)
 	}

@@ -141,10 +141,11 @@ func (c *client) hasWillOn(name string) bool {
 }
 
 // mayLackItsID reports whether the state machine may deny that the connection speaks for its client
-// ID. That is so once it is closing, as after a takeover or a ban, and with Config.BindClientIDs
-// until its CONNECT has a verdict.
+// ID. That is so once it is closing, as after a takeover or a ban, with Config.BindClientIDs
+// until its CONNECT has a verdict, and while it is provisional.
 func (c *client) mayLackItsID() bool {
-	return c.ctx.Err() != nil || c.broker.config.BindClientIDs && c.handshake.undecided.Load() != nil
+	undecided := c.broker.config.BindClientIDs && c.handshake.undecided.Load() != nil
+	return c.ctx.Err() != nil || undecided || c.unconfirmed() != nil
 }
 
 // bypass adds a message to the batches for other nodes and for this one. The timeline may be nil.

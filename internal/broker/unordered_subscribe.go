@@ -29,6 +29,9 @@ func (d *dispatcher) indexFilter(c *client, filter string, list *keyvalue.Unorde
 
 // unorderedSubscription returns the client's subscription to a filter, if it takes unordered messages.
 func (d *dispatcher) unorderedSubscription(c *client, filter string) (subscription, bool) {
+	if c.unconfirmed() != nil { // other nodes' messages are not for a client that they may have banned
+		return subscription{}, false
+	}
 	if s, local := c.routes.subscriptions[filter]; local {
 		return s, !s.orderedOnly && !s.fromHistory
 	}

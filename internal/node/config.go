@@ -73,6 +73,10 @@ type Config struct {
 	// connects or disconnects, so that Ready knows whether the cluster orders this node's
 	// transactions. Without it, Ready relies on connections and on the clients' commands.
 	Prove bool
+	// DispatchesLocally lets a member serve clients before it has caught up (provision.go).
+	// CaughtUpBefore says that it has caught up in an earlier run, with the data that Disk has.
+	DispatchesLocally bool
+	CaughtUpBefore    bool
 	// Pokes lets a test wake the loop without a cause. If the loop then finds work, it describes that
 	// to the function that it has received. It may be nil.
 	Pokes <-chan func(work string)

@@ -32,6 +32,8 @@ type abilities struct {
 	serves         bool // a member has a quorum and keeps up, as it tells its followers
 	active         bool // it creates events, or has caught up and only waits for permission to
 	takesFeed      bool // a follower can use new events
+
+	provision Provision
 }
 
 // basicFacts are the facts that can be read without a lock.
@@ -56,6 +58,9 @@ type basicFacts struct {
 	follower    bool
 	started     bool // the follower's start is in force
 	lacksMemory bool // the follower has no room for the state
+
+	dispatches bool // Config.DispatchesLocally
+	start      startFacts
 }
 
 // facts are everything that a node's health depends on. Durations are in ns.
@@ -103,6 +108,13 @@ func (f *basicFacts) abilities() (a abilities) {
 		a.stalled = f.takesPart() && !a.quorum
 		a.active = p.State == driver.Active || p.State == driver.Waiting
 	}
+
+	// A lone node that starts with a full disk never takes part, but has nothing left to apply either.
+	alone := !f.follower && f.members == 1
+	a.provision = f.provision()
+	servesEarly := a.provision == ProvisionByState || a.provision == ProvisionByFiles
+	a.stalled = a.stalled || servesEarly || f.dispatches && alone && f.diskErr != nil
+
 	a.serves = (a.quorum || f.switching) && !f.verdict.Behind
 	a.takesFeed = !f.fetches && !f.outdated && !f.lacksMemory
 
@@ -110,7 +122,6 @@ func (f *basicFacts) abilities() (a abilities) {
 	a.admitsEmbedded = f.verdict.Serves(true) && !startEnded && !f.lacksMemory && f.refusal == ""
 
 	// If the log cannot be written, clients should try the peers without waiting for the verdict.
-	alone := !f.follower && f.members == 1
 	a.admits = a.admitsEmbedded && f.verdict.Serves(false) && (f.diskErr == nil || alone)
 	return a
 }

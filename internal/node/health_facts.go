@@ -18,8 +18,8 @@ func (n *Node) Quorum() bool { return n.abilities().quorum }
 
 // Stalled reports whether nothing more is ordered, because too few members are reached, the log
 // cannot be written, or ordering has stopped for good. A starting node that makes no events yet is
-// not stalled: it may still have many ordered transactions to apply. Nor is a node whose key
-// another process uses, because the other members continue.
+// not stalled, unless it serves clients by its Provision: it may still have many ordered transactions
+// to apply. Nor is a node whose key another process uses, because the other members continue.
 func (n *Node) Stalled() bool { return n.abilities().stalled }
 
 // Admits reports whether a new client may connect, once the node has caught up. The parameter
@@ -69,6 +69,9 @@ func (n *Node) readBasicFacts(f *basicFacts) {
 	f.switching = n.switching()
 	f.fetches = n.fetcher.fetching.Load() || n.fetcher.readingLog.Load()
 	f.outdated = n.lacksState() || n.listIsOld()
+
+	f.dispatches = n.cfg.DispatchesLocally
+	n.readStartFacts(f)
 }
 
 // refusal returns why the node's state must not be used, or "".

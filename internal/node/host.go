@@ -52,6 +52,8 @@ type shared struct {
 	disputes atomic.Uint64            // how often a vote showed that members' states differ
 	restored atomic.Bool              // the data on disk has been read
 
+	restoredAt atomic.Int64 // when restored was set
+
 	shortOfProcessor atomic.Bool   // see SetShortOfProcessor
 	loggedBytes      atomic.Uint64 // of all events that were written to the log
 

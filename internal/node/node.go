@@ -250,6 +250,7 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 	n.switcher.watchPoll(a.Machine())
 	if !n.Restored() && !n.unusable() {
 		consumer.Restored(a.Machine())
+		n.restoredAt.Store(n.cfg.Now())
 		n.restored.Store(true)
 	}
 

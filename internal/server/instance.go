@@ -295,6 +295,7 @@ func (i *Instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { return i.gossip.UpdateBook(core) })
 	group.Go(func() error { status.LogMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
 	group.Go(func() error { i.logins.Removed.Run(core, i.node.CaughtUp()); return nil })
+	group.Go(func() error { i.noteCatchUp(core); return nil })
 	group.Go(func() error { i.digestAccess(core); return nil })
 	if i.id.Follower {
 		group.Go(func() error { return i.locator.Run(core, i.gossip.Transport) })

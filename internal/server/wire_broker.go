@@ -55,6 +55,12 @@ func (i *Instance) brokerConfig() broker.Config {
 	c.Refusal = i.refusal
 	c.Redirect = i.server.offloader.Redirect
 
+	if c.StallDispatchLocal {
+		c.Provision = i.provision
+		c.DecidedByFiles = i.logins.DecidedByFiles
+		c.Keep = i.node.Pool().Keep
+	}
+
 	c.Mesh = i.mesh
 	c.System = i.systemValues
 	c.Tracer = i.tracer

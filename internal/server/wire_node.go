@@ -49,6 +49,8 @@ func (i *Instance) nodeConfig(now *clock.Clock) node.Config {
 	c.Disk = i.disk()
 	c.Past = i.lostDataDir()
 	c.HowToStartEmpty = sync.OnceValue(i.howToStartEmpty)
+	c.DispatchesLocally = i.config.Broker.StallDispatchLocal
+	c.CaughtUpBefore = i.caughtUpBefore()
 	c.History = streamRecords{i.history, i}
 	c.CheckpointPause = syncsPerCheckpoint * i.config.SyncInterval
 	c.Unusable = i.server.replacing.unusable

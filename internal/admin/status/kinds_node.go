@@ -33,7 +33,7 @@ func (s *Store) noteAside() string {
 
 var diskKinds = []kind{{
 	name: "disk_fails", alert: "FoxMQDiskFails", severity: inspect.Critical,
-	title: "the disk fails", remedy: "free or replace the disk",
+	title: "the disk fails", remedy: "free or replace the disk; with --stall-dispatch=pass, QoS 0 goes on meanwhile",
 	find: func(l *check) {
 		if l.Node.Disk != "" || l.Store != nil && (!l.Store.Log.FailingSince.IsZero() || l.Store.Log.Unsafe) {
 			l.report(true, "", "the log cannot be written: %s", cmp.Or(l.Node.Disk, "a write or a sync has failed"))
@@ -161,9 +161,13 @@ const (
 	reasonBehind   = "behind"
 )
 
+// meanwhile ends the remedy of a problem that stops the order.
+const meanwhile = "with --stall-dispatch=local, a node's own clients reach each other meanwhile"
+
 var nodeKinds = []kind{{
 	name: "no_quorum", alert: "FoxMQNoQuorum", severity: inspect.Critical, brief: true,
-	title: "the node has no quorum", remedy: "start the missing nodes, or let UDP pass to their addresses",
+	title:  "the node has no quorum",
+	remedy: "start the missing nodes, or let UDP pass to their addresses; " + meanwhile,
 	find: func(l *check) {
 		reached, itself := l.Node.Connected+1, ", itself included"
 		if l.IsFollower() {
@@ -197,7 +201,15 @@ var nodeKinds = []kind{{
 		told := l.Reason == reasonNoQuorum || l.Reason == reasonBehind ||
 			strings.HasPrefix(l.Reason, recovery.AllLost) ||
 			l.Node.Disk != "" || l.Node.Withdrawn != ""
-		l.report(l.Reason != "" && !told, "", "the node is not ready: %s", l.Reason)
+		if l.Reason == "" || told || !l.mayName() {
+			return
+		}
+
+		p := l.kind.problem(l.Member, "", "the node is not ready: "+l.Reason)
+		if strings.HasSuffix(l.Reason, recovery.AwaitsFounders) {
+			p.Remedy = meanwhile // the reason has the remedy itself
+		}
+		l.found = append(l.found, p)
 	},
 }, {
 	name: "behind", alert: "FoxMQNodeLags", severity: inspect.Warning, brief: true,
@@ -207,7 +219,7 @@ var nodeKinds = []kind{{
 	},
 }, {
 	name: "order_stalled", alert: "FoxMQOrderStalled", severity: inspect.Critical, after: time.Minute,
-	title: "nothing is ordered", remedy: "see what the other nodes report",
+	title: "nothing is ordered", remedy: "see what the other nodes report; without a quorum, see --stall-dispatch",
 	find: func(l *check) { // the subject is the index, so the one-minute delay starts again whenever the index advances
 		l.report(l.Node.PoolCount > 0, fmt.Sprint("index ", l.Node.Index), "transactions wait, and none is applied")
 	},

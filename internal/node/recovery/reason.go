@@ -19,6 +19,9 @@ import (
 // not connected.
 const HowToFound = "; start every member, or see foxmq found --help"
 
+// AwaitsFounders is the end of that text if the members are needed to found the cluster.
+const AwaitsFounders = " to found the cluster" + HowToFound
+
 // AllLost is the start of the text that Reason returns when the cluster had data and no member has
 // any left.
 const AllLost = "all members have lost their data"
@@ -54,7 +57,7 @@ func (c *Coordinator) Reason(p *driver.Status) string {
 		return cmp.Or(c.mismatch(p), "waiting for "+c.name(p.Absent)+" to answer")
 	}
 	if len(p.Absent) > 0 {
-		return cmp.Or(c.mismatch(p), "waiting for "+c.name(p.Absent)+" to found the cluster"+HowToFound)
+		return cmp.Or(c.mismatch(p), "waiting for "+c.name(p.Absent)+AwaitsFounders)
 	}
 	return c.reason()
 }

@@ -106,6 +106,7 @@ type Coordinator struct {
 	waits           atomic.Bool // the node must make no events until the members have agreed on a state
 	mayBegin        atomic.Bool // the node may make events although it has forgotten earlier ones
 	mayFound        atomic.Bool // the node may make events although no member has made any
+	peerLostData    atomic.Bool // see PeerLostData
 	sealing         atomic.Bool // the node has sealed a state, or is about to
 	needsCheckpoint atomic.Bool // only a checkpoint can bring the node to its peers' state
 	believesOld     atomic.Bool // the last report assumed that a peer's program does not support epochs
@@ -161,6 +162,13 @@ func New(cfg Config) *Coordinator {
 
 // Waits reports whether the node must make no events until the members have agreed on a state.
 func (c *Coordinator) Waits() bool { return c.waits.Load() }
+
+// MayFound reports whether all connected members have reported, and none keeps this node from founding
+// a cluster.
+func (c *Coordinator) MayFound() bool { return c.mayFound.Load() }
+
+// PeerLostData reports whether a member has said that it had data once, while this node had none.
+func (c *Coordinator) PeerLostData() bool { return c.peerLostData.Load() }
 
 // Sealing reports whether the node has sealed a state or is about to. All events that lead to that
 // state must then be durable.
@@ -220,6 +228,9 @@ func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport,
 		return s, true, err
 	}
 	c.report = s
+	if me.Founding && c.rules.AnyForgotten(now) {
+		c.peerLostData.Store(true)
+	}
 	begins, founds := s.Forgotten && c.rules.MayBegin(now), me.Founding && c.rules.MayFound(now)
 	changed := c.waits.Swap(s.Waits) != s.Waits
 	changed = c.mayBegin.Swap(begins) != begins || changed

@@ -35,6 +35,16 @@ func (p *Pool) keep(from fair.Key, t *transaction) bool {
 	return false
 }
 
+// Keep keeps a client's further commands until Settle is called with the token. It does nothing if they
+// wait for a verdict already.
+func (p *Pool) Keep(from fair.Key, token effect.Token) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.unsettled[from] == nil {
+		p.unsettled[from] = &unsettled{token: token}
+	}
+}
+
 // Settle must be called with the result of each CONNECT, and lets the commands behind it proceed.
 // The command first, unless it is nil, is put before them. It does not wait for room, which they may
 // have used up. If it is a CONNECT, it takes the token and the place of the old one.

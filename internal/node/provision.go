@@ -1,0 +1,85 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+)
+
+// A member that starts without a quorum cannot catch up. With Config.DispatchesLocally it serves its
+// own clients all the same, but provisionally: by what its disk says of users and bans. An empty disk
+// says nothing, which is right only if the cluster is new.
+
+// Provision says whether a node that has not caught up since its start may serve clients.
+type Provision uint8
+
+const (
+	// NoProvision means that clients must wait until the node has caught up.
+	NoProvision Provision = iota
+	// ProvisionByState means that the node's state was up to date once, like that of a node that is
+	// cut off.
+	ProvisionByState
+	// ProvisionByFiles means that the node has no state, and sees no sign that the cluster has any.
+	ProvisionByFiles
+	// ProvisionRevoked means that a peer has shown such a node an earlier cluster.
+	ProvisionRevoked
+)
+
+// Provision returns whether the node may serve clients although it has not caught up.
+func (h *Host) Provision() Provision { return h.Node().abilities().provision }
+
+// startFacts are what decides the Provision. They are zero where it does not apply.
+type startFacts struct {
+	patienceOver bool // the peers have had time to connect
+	hasState     bool // the node has caught up before, and its disk has kept that state
+	isNew        bool // it has started with an empty disk, and without a sign that it ever had data
+
+	recovers     bool // it waits until the members have agreed on a state
+	mayFound     bool // no connected peer's recovery report keeps it from founding a cluster
+	peerLostData bool // a peer has reported that it had data once
+}
+
+func (n *Node) readStartFacts(f *basicFacts) {
+	if f.caughtUp || f.driver == nil || !n.cfg.DispatchesLocally || !n.member() {
+		return
+	}
+
+	r := &n.recovered
+	f.start = startFacts{
+		patienceOver: n.cfg.Now()-n.restoredAt.Load() >= readyPatience,
+		hasState:     n.cfg.CaughtUpBefore && !r.Empty && r.Corrupt == nil,
+		isNew:        r.Empty && n.cfg.Past == "",
+		recovers:     n.recovery.Waits(),
+		mayFound:     n.recovery.MayFound(),
+		peerLostData: n.recovery.PeerLostData(),
+	}
+}
+
+func (f *basicFacts) provision() Provision {
+	s := &f.start
+	switch {
+	case s.isNew && f.showsEarlierCluster():
+		return ProvisionRevoked
+	case !s.patienceOver, f.refusal != "", f.outdated, f.fetches:
+		return NoProvision
+	case s.hasState && (!f.reachesQuorum() || s.recovers):
+		return ProvisionByState
+	case s.isNew && s.mayFound && f.awaitsFounders():
+		return ProvisionByFiles
+	}
+	return NoProvision
+}
+
+// showsEarlierCluster reports whether the cluster is older than this node's empty disk. Events alone
+// do not show that while there is a quorum, since this node may just have founded the cluster.
+func (f *basicFacts) showsEarlierCluster() bool {
+	hasLostData := f.start.peerLostData || f.driver.Memory == driver.Forgotten
+	return hasLostData || !f.driver.Founding && !f.reachesQuorum()
+}
+
+// awaitsFounders reports whether members are missing to found the cluster, and all the others have
+// said that they know of none.
+func (f *basicFacts) awaitsFounders() bool {
+	isSilent := func(slot int) bool { return f.driver.Peers[slot].Connected }
+	return len(f.driver.Absent) > 0 && !slices.ContainsFunc(f.driver.Absent, isSilent)
+}
