@@ -2,10 +2,13 @@ package chaos
 
 import (
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
@@ -57,6 +60,55 @@ func TestStallDispatchLocal(t *testing.T) {
 	kit.Publish(t, pub, "stall/a", "late", 1, false)
 	expect(t, near, "late q1 marks=0")
 	expect(t, far, "late q1 marks=0")
+}
+
+// A node serves its own clients before the cluster is founded, and after a restart without the others.
+// What a client publishes there takes no effect if the others have banned it meanwhile.
+func TestStallDispatchLocalAtAStart(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--stall-dispatch=local", "--connect-timeout=1m"}
+	c := cluster.New(t, cluster.Config{Nodes: nodes, Away: []int{1, 2, 3}, Flags: flags})
+	listen := func(node int) <-chan string {
+		got := make(chan string, 100)
+		sub := kit.Dial(t, c.Nodes[node].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) { got <- string(p.Payload) }})
+		kit.Subscribe(t, sub, "door", 1)
+		return got
+	}
+	dial := func(id string) *client.Client { return kit.Dial(t, c.Nodes[0].MQTT, client.Options{ClientID: id}) }
+
+	c.WaitReason(0, "to found the cluster")
+	near, acked := listen(0), make(chan error, 1)
+	kit.Must(t, dial("alice").PublishAsync("door", []byte("first"), 1, func(err error) { acked <- err }))
+	expect(t, near, "first")
+
+	c.Restart(1, 2, 3)
+	kit.Must(t, <-acked)
+	kit.Await(t, "the note that node 0 has caught up", func() bool {
+		return files.Exists(filepath.Join(c.DataDir(0), "CAUGHT-UP"))
+	})
+
+	c.Kill(0)
+	c.WaitReady(1)
+	ban := exec.Command(cluster.Binary(t), "ban", "add", "client", "eve", "--admin-addr", c.Nodes[1].Admin)
+	if out, err := ban.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	c.Kill(1, 2, 3)
+
+	c.Restart(0)
+	c.WaitReason(0, "no quorum")
+	near = listen(0)
+	eve := dial("eve")
+	kit.Publish(t, eve, "door", "open", 0, true)
+	expect(t, near, "open")
+
+	c.Restart(1, 2, 3)
+	<-eve.Done()
+	c.WaitReady(0)
+	late := listen(0)
+	kit.Publish(t, dial("alice"), "door", "last", 1, false)
+	expect(t, late, "last")
+	expect(t, near, "last")
 }
 
 func expect(t *testing.T, from <-chan string, want string) {

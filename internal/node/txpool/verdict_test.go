@@ -77,3 +77,23 @@ func TestAWithdrawnConnectKeepsNothingWaiting(t *testing.T) {
 		t.Errorf("%d transactions and %d unsettled clients are left", count, len(p.unsettled))
 	}
 }
+
+func TestKeptCommandsCanBeAmendedAndWithdrawn(t *testing.T) {
+	p := testPool(1 << 14)
+	p.Keep(fair.Key{}, mark(1))
+	for i, id := range []string{"a", "b"} {
+		if err := p.TrySubmit(fair.Key{}, marked(id, true), mark(10*(i+1))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := pull(t, p, 1<<20); got != "" {
+		t.Fatalf("the event has %q", got)
+	}
+
+	p.Withdraw(fair.Key{}, mark(10))
+	p.Amend(fair.Key{}, mark(20), marked("B", true))
+	p.Settle(fair.Key{}, mark(1), nil)
+	if got := pull(t, p, 1<<20); got != "0:B" {
+		t.Errorf("the event has %q", got)
+	}
+}

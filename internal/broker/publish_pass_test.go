@@ -1,0 +1,209 @@
+package broker_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	nodememory "github.com/foxmq/foxmq/internal/util/memory"
+)
+
+// playPass is play on a lone node that passes messages on. Its clients speak MQTT 3.1.1.
+func playPass(t *testing.T, script func(k *kit, pub *peer)) {
+	config := broker.Config{
+		StallDispatchLocal: true, StallDispatchPass: true, Alone: yes, MaxSessionExpiry: time.Hour,
+	}
+	play(t, config, func(k *kit) { script(k, k.join("pub", mqtt.V311)) })
+}
+
+// withSession connects a client that wants a persistent session, and checks its first packets.
+func (k *kit) withSession(name string, want ...string) *peer {
+	k.t.Helper()
+	p := k.dial(name, mqtt.V311)
+	p.connect(func(c *mqtt.Connect) { c.CleanStart = false })
+	k.settle()
+	time.Sleep(time.Second)
+	p.gets(want...)
+	return p
+}
+
+func TestQoS0IsPassedOnToAllSubscribersAndNeverComesAgain(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		clean, member := k.join("clean", mqtt.V311), k.join("member", mqtt.V311)
+		persistent := k.withSession("persistent", "CONNACK 00")
+		clean.subscribe("lamp")
+		persistent.subscribe("lamp", "+")
+		member.subscribe("$share/g/lamp")
+
+		k.stream.freeze()
+		pub.publish("lamp", "unnoticed", 0, 0)
+		k.settle()
+		k.stream.stall()
+		pub.publish("lamp", "on", 0, 0)
+		for _, p := range []*peer{clean, persistent, member} {
+			p.gets(`PUBLISH lamp "unnoticed"`, `PUBLISH lamp "on"`)
+		}
+
+		late := k.join("late", mqtt.V311)
+		late.subscribe("lamp")
+		k.stream.resume()
+		for _, p := range []*peer{clean, persistent, member, late} {
+			p.gets()
+		}
+	})
+}
+
+func TestPassedMessagesNeedNoRoomInTheStream(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		k.stream.stall()
+		k.stream.limit(0)
+		sub := k.join("sub", mqtt.V311)
+		sub.subscribe("lamp")
+
+		pub.retain("lamp", "on")
+		pub.publish("lamp", "off", 0, 0)
+		sub.gets(`PUBLISH lamp "on"`, `PUBLISH lamp "off"`)
+
+		k.stream.limit(10)
+		k.stream.resume()
+		sub.gets()
+	})
+}
+
+func TestAMessageThatCannotBeRetainedIsPassedOn(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		sub := k.join("sub", mqtt.V311)
+		sub.subscribe("lamp")
+		k.broker.SetPressure(nodememory.Short)
+		pub.retain("lamp", "on")
+		sub.gets(`PUBLISH lamp "on"`)
+		sub.subscribe("+")
+	})
+}
+
+func TestANewSubscriberGetsTheRetainedMessageThatWasPassedOn(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		pub.retain("lamp", "old")
+		pub.retain("fan", "old")
+		k.stream.stall()
+		pub.retain("lamp", "replaced")
+		pub.retain("lamp", "new")
+		pub.retain("fan", "")
+
+		sub := k.join("sub", mqtt.V311)
+		sub.ask(1, mqtt.Subscription{Filter: "+"})
+		sub.gets("SUBACK #1 00", `PUBLISH lamp "new" retain`)
+		k.stream.resume()
+		sub.gets()
+
+		sub.ask(2, mqtt.Subscription{Filter: "+"})
+		sub.gets("SUBACK #2 00", `PUBLISH lamp "new" retain`)
+	})
+}
+
+func TestAPersistentSubscriberDoesNotKeepAReplacedValue(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		pub.retain("lamp", "old")
+		sub := k.withSession("sub", "CONNACK 00")
+		k.stream.stall()
+		sub.ask(1, mqtt.Subscription{Filter: "lamp"})
+		k.settle()
+		pub.retain("lamp", "new")
+		sub.gets(`PUBLISH lamp "new"`)
+
+		k.stream.resume()
+		got := sub.take()
+		if last := got[len(got)-1]; last != `PUBLISH lamp "new"` {
+			t.Errorf("after the stall come %q", got)
+		}
+	})
+}
+
+func TestALoneNodeAdmitsPersistentSessionsDuringAStall(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		old := k.withSession("old", "CONNACK 00")
+		old.subscribe("lamp")
+		old.hangUp()
+		time.Sleep(time.Second)
+
+		k.stream.stall()
+		old = k.withSession("old", "CONNACK 00 session present")
+		fresh, member := k.withSession("fresh", "CONNACK 00"), k.join("member", mqtt.V311)
+		fresh.ask(1, mqtt.Subscription{Filter: "lamp", QoS: 1})
+		member.ask(1, mqtt.Subscription{Filter: "$share/g/lamp"})
+		k.settle()
+
+		pub.publish("lamp", "on", 0, 0)
+		for _, p := range []*peer{old, fresh, member} {
+			p.gets(`PUBLISH lamp "on"`)
+		}
+
+		k.stream.resume()
+		fresh.gets("SUBACK #1 01")
+		member.gets("SUBACK #1 00")
+		pub.publish("lamp", "off", 1, 1)
+		old.gets(`PUBLISH lamp "off" q1 #1`)
+		fresh.gets(`PUBLISH lamp "off" q1 #1`)
+	})
+}
+
+func TestASessionThatWasAdmittedEarlyLosesNoWaitingMessage(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		sub := k.withSession("sub", "CONNACK 00")
+		sub.subscribe("lamp")
+		sub.hangUp()
+		time.Sleep(time.Second)
+		pub.publish("lamp", "before", 1, 1)
+		pub.gets("PUBACK #1")
+
+		k.stream.stall()
+		sub = k.withSession("sub", "CONNACK 00 session present")
+		pub.publish("lamp", "during", 1, 2)
+		pub.gets()
+		sub.gets()
+
+		k.stream.resume()
+		pub.gets("PUBACK #2")
+		sub.gets("closed")
+		k.withSession("sub", "CONNACK 00 session present", `PUBLISH lamp "before" q1 #1`, `PUBLISH lamp "during" q1 #2`)
+	})
+}
+
+func TestASessionThatWaitsToBeCleanedIsNotPresent(t *testing.T) {
+	playPass(t, func(k *kit, _ *peer) {
+		k.withSession("sub", "CONNACK 00").hangUp()
+		time.Sleep(time.Second)
+
+		k.stream.stall()
+		k.stream.seal()
+		k.join("sub", mqtt.V311)
+		k.withSession("sub", "CONNACK 00")
+	})
+}
+
+func TestAMemberOfAClusterAdmitsNoPersistentSessionDuringAStall(t *testing.T) {
+	config := broker.Config{StallDispatchLocal: true, StallDispatchPass: true, MaxSessionExpiry: time.Hour}
+	play(t, config, func(k *kit) {
+		k.stream.stall()
+		k.withSession("sub")
+	})
+}
+
+func TestAPassedMessageDoesNotOvertakeTheWillThatItRevokes(t *testing.T) {
+	playPass(t, func(k *kit, _ *peer) {
+		sub := k.join("sub", mqtt.V311)
+		sub.ask(1, mqtt.Subscription{Filter: "state"})
+		sub.gets("SUBACK #1 00")
+		lamp := k.join("lamp", mqtt.V311, withWill("state"))
+
+		k.stream.stall()
+		lamp.hangUp()
+		time.Sleep(time.Second)
+		k.join("lamp", mqtt.V311, withWill("state")).publish("state", "online", 0, 0)
+		sub.gets()
+
+		k.stream.resume()
+		sub.gets(`PUBLISH state "gone"`, `PUBLISH state "online"`)
+	})
+}
