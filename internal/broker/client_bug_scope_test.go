@@ -24,7 +24,7 @@ import (
 
 // ownLocks has the functions, by prefix, whose locks belong to one client.
 var ownLocks = []string{
-	"broker.(*outbox)", "broker.(*observer)", "broker.(*slowdown)", "broker.(*resync)",
+	"broker.(*outbox)", "broker.(*observer)", "broker.(*slowdown)", "broker.(*resync)", "broker.(*provisional)",
 	"broker.(*client).hurryAndLeave", "broker.(*client).denyDelivery", "broker/netio.(*Deadlines)",
 	"listener/websocket.", "listener/inproc.",
 }

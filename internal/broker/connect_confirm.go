@@ -101,13 +101,8 @@ func (c *client) mayStillPublish(p *provisional) bool {
 		return false
 	}
 
-	p.mu.Lock()
-	published := p.published
-	p.published = nil
-	p.mu.Unlock()
-
 	rights := c.rights()
-	for asked := range published {
+	for asked := range p.takePublished() {
 		mayBid := asked.bid && rights.MayBid(asked.topic, asked.qos)
 		if !mayBid && !c.mayPublish(asked.topic, asked.qos, asked.retain || asked.bid, asked.empty) {
 			return false

@@ -35,6 +35,9 @@ func (d *dispatcher) continueSession(c *client, stored *effect.Session) {
 	lost := early.resumes && (stored == nil || !stored.Present)
 	early.resumes = false
 
+	if stored != nil {
+		c.outbox.takeSession(stored)
+	}
 	if stored == nil || lost || d.hasUnfinished(c, stored) {
 		c.close(cause.Busy)
 		return
@@ -44,7 +47,6 @@ func (d *dispatcher) continueSession(c *client, stored *effect.Session) {
 		c.checkDeliveries.Store(true)
 		d.resumeUnordered(c)
 	}
-	c.outbox.takeSession(stored)
 }
 
 // hasUnfinished reports whether a session has more than subscriptions.

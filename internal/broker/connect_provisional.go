@@ -62,6 +62,25 @@ type permission struct {
 	bid           bool
 }
 
+func (p *provisional) notePublished(asked permission) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.published == nil {
+		p.published = map[permission]bool{}
+	}
+	p.published[asked] = true
+}
+
+func (p *provisional) takePublished() map[permission]bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	published := p.published
+	p.published = nil
+	return published
+}
+
 // unconfirmed returns the client's provisional admission, or nil if it has none or that is confirmed.
 // Any goroutine may call it.
 func (c *client) unconfirmed() *provisional {

@@ -84,22 +84,16 @@ func (pub *publisher) noteProvisional(sent *mqtt.Publish, token effect.Token) {
 		return
 	}
 
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.published == nil {
-		u.published = map[permission]bool{}
-	}
-
 	in := instructedBy(token)
 	switch {
 	case in != nil && in.Atomic != nil:
 		for _, m := range in.Messages(&pub.publish.Message) {
-			u.published[permission{topic: m.Topic, qos: m.QoS, retain: m.Retain, empty: len(m.Payload) == 0}] = true
+			u.notePublished(permission{topic: m.Topic, qos: m.QoS, retain: m.Retain, empty: len(m.Payload) == 0})
 		}
 	case in != nil && in.BidTopic != "":
-		u.published[permission{topic: sent.Topic, qos: sent.QoS, bid: true}] = true
+		u.notePublished(permission{topic: sent.Topic, qos: sent.QoS, bid: true})
 	default:
-		u.published[permission{topic: sent.Topic, qos: sent.QoS, retain: sent.Retain, empty: len(sent.Payload) == 0}] = true
+		u.notePublished(permission{topic: sent.Topic, qos: sent.QoS, retain: sent.Retain, empty: len(sent.Payload) == 0})
 	}
 }
 

@@ -176,7 +176,7 @@ var nodeKinds = []kind{{
 
 		needed := event.Members(l.Node.Members).Quorum()
 		l.report(l.Reason == reasonNoQuorum || l.Node.Withdrawn != "" && reached < needed && !l.Node.Quorum, "",
-			"the node reaches %d of %d members%s, and ordering needs %d, so publishes wait",
+			"the node reaches %d of %d members%s, and ordering needs %d, so publishes wait (see --stall-dispatch)",
 			reached, l.Node.Members, itself, needed)
 	},
 }, {
