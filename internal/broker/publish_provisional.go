@@ -93,7 +93,8 @@ func (pub *publisher) noteProvisional(sent *mqtt.Publish, token effect.Token) {
 	case in != nil && in.BidTopic != "":
 		u.notePublished(permission{topic: sent.Topic, qos: sent.QoS, bid: true})
 	default:
-		u.notePublished(permission{topic: sent.Topic, qos: sent.QoS, retain: sent.Retain, empty: len(sent.Payload) == 0})
+		empty := len(sent.Payload) == 0
+		u.notePublished(permission{topic: sent.Topic, qos: sent.QoS, retain: sent.Retain, empty: empty})
 	}
 }
 

@@ -70,13 +70,14 @@ func TestStallDispatchLocalAtAStart(t *testing.T) {
 	c := cluster.New(t, cluster.Config{Nodes: nodes, Away: []int{1, 2, 3}, Flags: flags})
 	listen := func(node int) <-chan string {
 		got := make(chan string, 100)
-		sub := kit.Dial(t, c.Nodes[node].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) { got <- string(p.Payload) }})
+		note := func(p *mqtt.Publish) { got <- string(p.Payload) }
+		sub := kit.Dial(t, c.Nodes[node].MQTT, client.Options{OnMessage: note})
 		kit.Subscribe(t, sub, "door", 1)
 		return got
 	}
 	dial := func(id string) *client.Client { return kit.Dial(t, c.Nodes[0].MQTT, client.Options{ClientID: id}) }
 
-	c.WaitReason(0, "to found the cluster")
+	c.WaitReason(0, "waiting for members 1, 2, 3 to found the cluster")
 	near, acked := listen(0), make(chan error, 1)
 	kit.Must(t, dial("alice").PublishAsync("door", []byte("first"), 1, func(err error) { acked <- err }))
 	expect(t, near, "first")
