@@ -48,7 +48,7 @@ type Rebalance struct {
 	Clients  int    `json:"clients" jsonschema:"how many clients this node had"`
 	Mean     int    `json:"mean" jsonschema:"the mean number of clients of the ready nodes, rounded up"`
 	Spared   int    `json:"spared" jsonschema:"how many of this node's clients must stay"`
-	NoTarget int    `json:"no_target,omitzero" jsonschema:"how many of those stay because no emptier node has their listener, or may serve their user"`
+	NoTarget int    `json:"no_target,omitzero" jsonschema:"how many of those no emptier node can serve"`
 	Planned  int    `json:"planned" jsonschema:"how many are to move: those above the mean, if they need not stay and other nodes have room"`
 	Sent     int    `json:"sent" jsonschema:"how many have been disconnected"`
 	Returned int    `json:"returned" jsonschema:"how many of those had come back to this node 5 s after the last one left"`

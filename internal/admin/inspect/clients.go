@@ -32,7 +32,7 @@ type Client struct {
 	Username      string    `json:"username" jsonschema:"empty for an anonymous client"`
 	IPAddress     string    `json:"ip_address"`
 	Port          uint16    `json:"port"`
-	Listener      string    `json:"listener,omitzero" jsonschema:"the name of the client's listener; absent for a client within the node's process, or on a node of an earlier release"`
+	Listener      string    `json:"listener,omitzero" jsonschema:"absent for embedded clients, and on earlier releases"`
 	ProtoVer      int       `json:"proto_ver" jsonschema:"3 for MQTT 3.1, 4 for 3.1.1, or 5"`
 	KeepAlive     uint16    `json:"keepalive" jsonschema:"seconds"`
 	CleanStart    bool      `json:"clean_start"`

@@ -37,16 +37,16 @@ type Node struct {
 
 	Aside []store.AsideDir `json:"aside,omitzero" jsonschema:"directories with old data that a restore or a repair has set aside"`
 
-	Listeners []Listener `json:"listeners,omitzero" jsonschema:"the node's listeners for MQTT clients"`
+	Listeners []Listener `json:"listeners,omitzero"`
 }
 
 // Listener is one of a node's listeners for MQTT clients.
 type Listener struct {
-	Name           string   `json:"name" jsonschema:"that of its [[listener]] table; a listener of the flags is named like its kind"`
-	Kind           string   `json:"kind" jsonschema:"mqtt, mqtts, ws, wss, quic or unix"`
-	Addresses      []string `json:"addresses" jsonschema:"host:port of each of its sockets, or the path of a Unix socket"`
-	Connections    int      `json:"connections" jsonschema:"open connections, including those that have not logged in yet"`
-	MaxConnections int      `json:"max_connections,omitzero" jsonschema:"absent if only the node's limit applies"`
+	Name           string   `json:"name"`
+	Kind           string   `json:"kind"`
+	Addresses      []string `json:"addresses"`
+	Connections    int      `json:"connections" jsonschema:"logged in or not"`
+	MaxConnections int      `json:"max_connections,omitzero" jsonschema:"absent without a limit"`
 }
 
 // Stream sums up the part of the ordered stream that a node keeps.

@@ -20,9 +20,8 @@ part in consensus. The command warns if stopping the node would lose the quorum.
 
 First /readyz reports "draining", so that load balancers stop using the node. After --wait, the node
 refuses new clients and disconnects the connected ones at --rate, with reason code 0x9C (use another
-server) and another node's --server-reference. Before that, their publishes are acknowledged. Their
-wills are published, and they can resume their sessions on any node. A client of a [[listener]] table
-gets only the server-reference of another node's table of the same name.
+server) and another node's server-reference for their listener. Before that, their publishes are
+acknowledged. Their wills are published, and they can resume their sessions on any node.
 
 The command returns when no client is left and the cluster has recorded the disconnections. It fails
 if the node cannot record them, as with a full disk or without a quorum. The node stays in draining

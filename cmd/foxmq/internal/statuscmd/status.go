@@ -31,7 +31,7 @@ directory of tokens, each node is sent only its own.
 A second table shows the members that were not asked, as the other nodes see them: whether they are
 connected and for how long, how far their clocks are ahead, and the highest machine level that they
 support. A third table is that of foxmq follower list; for more than 20 followers it needs --verbose.
-The last table has the listeners of the asked nodes, with their open connections.
+The last table has the listeners.
 
 Below the tables is each node's load in the last 5 seconds; --verbose adds its traffic with each
 peer. A node that is catching up shows its progress and the time left.
