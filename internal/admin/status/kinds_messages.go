@@ -179,7 +179,8 @@ var clientKinds = []kind{{
 	name: "node_limit_reached", alert: "FoxMQLimitReached", severity: inspect.Warning,
 	title: "a limit of the node is reached", remedy: "see docs/reference/limits.md",
 	find: func(l *check) {
-		l.reportGrowth("connections", l.Broker.RefusedConnections, 0, "connections were refused at "+l.connectionLimits())
+		l.reportGrowth("connections", l.Broker.RefusedConnections, 0,
+			"connections were refused at "+l.connectionLimits())
 		l.reportGrowth("publishes", l.Broker.RefusedPublishes, 0,
 			"publishes were refused with 0x97 because a limit was reached")
 		if l.QUIC != nil {
