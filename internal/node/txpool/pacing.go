@@ -124,6 +124,11 @@ func (p *Pool) awaitRelease(ctx context.Context, from fair.Key, cmd command.Comm
 // did. Many clients or a lost quorum can still fill the pool, and a long message frees its room
 // only when all of it has been applied.
 func (p *Pool) takeReserve(from fair.Key, cost int64) bool {
+	// What Keep keeps may fill the pool, and waits until the node's own commands are applied.
+	if from == (fair.Key{}) && p.keeps.Load() > 0 {
+		return p.room.all.Overdraw(cost, max(lightCost, p.room.usable.Load()/reserveShare))
+	}
+
 	if !p.pacing.crowded.Load() || !p.pacing.quorum() {
 		return false
 	}

@@ -49,7 +49,8 @@ type Pool struct {
 	incarnation atomic.Uint64
 	splits      atomic.Bool // long publishes are cut into pieces
 	stopped     atomic.Bool
-	start       time.Time // transaction.since and transaction.flown count from here
+	keeps       atomic.Int32 // how many calls of Keep are not settled yet
+	start       time.Time    // transaction.since and transaction.flown count from here
 	latency     histogram.Recorder
 	pacing      pacing
 	filled      []Tracer // the Tracers of the last Fill; only the goroutine that calls Fill uses it

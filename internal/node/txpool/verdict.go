@@ -18,6 +18,8 @@ import (
 type unsettled struct {
 	token effect.Token
 	kept  []transaction
+
+	byKeep bool // it waits for no CONNECT, but for the token of Keep
 }
 
 // keep reports whether a transaction has to wait for a verdict, and if so stores it. The caller
@@ -41,7 +43,8 @@ func (p *Pool) Keep(from fair.Key, token effect.Token) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.unsettled[from] == nil {
-		p.unsettled[from] = &unsettled{token: token}
+		p.unsettled[from] = &unsettled{token: token, byKeep: true}
+		p.keeps.Add(1)
 	}
 }
 
@@ -152,6 +155,11 @@ func (p *Pool) findKept(from fair.Key, token effect.Token) (u *unsettled, index 
 // verdict. The caller holds mu.
 func (p *Pool) release(from fair.Key) (mustWake bool) {
 	u := p.unsettled[from]
+	if u.byKeep {
+		u.byKeep = false
+		p.keeps.Add(-1)
+	}
+
 	for len(u.kept) > 0 {
 		t := u.kept[0]
 		u.kept[0] = transaction{}

@@ -97,3 +97,16 @@ func TestKeptCommandsCanBeAmendedAndWithdrawn(t *testing.T) {
 		t.Errorf("the event has %q", got)
 	}
 }
+
+func TestKeptCommandsLeaveRoomForTheNodesOwn(t *testing.T) {
+	p, client := testPool(1<<14), fair.Key{Client: 1}
+	p.Keep(client, mark(1))
+	for p.TrySubmit(client, publish(9), mark(9)) == nil {
+		continue
+	}
+
+	mustSubmit(t, p, 2)
+	if got := pull(t, p, 1<<20); got != "0:2" {
+		t.Errorf("the event has %q", got)
+	}
+}
