@@ -50,6 +50,7 @@ func CopyForNewNode(from, to string) (copied, unknown []string, err error) {
 		case matchesAny(name, identityFiles), name[0] == '.', slices.Contains(copied, name):
 		case matchesAny(name, sharedFiles):
 			copied = append(copied, name)
+		case e.IsDir() && hasOnly(from, name, copied):
 		default:
 			unknown = append(unknown, name)
 		}
@@ -66,6 +67,13 @@ func CopyForNewNode(from, to string) (copied, unknown []string, err error) {
 		}
 	}
 	return copied, unknown, nil
+}
+
+// hasOnly reports whether a subdirectory has files, and all of them are among the given ones.
+func hasOnly(dir, subdirectory string, names []string) bool {
+	entries, _ := os.ReadDir(filepath.Join(dir, subdirectory)) // none after an error
+	isOther := func(e os.DirEntry) bool { return !slices.Contains(names, filepath.Join(subdirectory, e.Name())) }
+	return len(entries) > 0 && !slices.ContainsFunc(entries, isOther)
 }
 
 func matchesAny(name string, patterns []string) bool {
