@@ -114,7 +114,6 @@ func New(config Config) (*Broker, error) {
 			open:      map[*client]struct{}{},
 			newest:    map[string]*client{},
 			unordered: map[string]unorderedConns{},
-			evictable: map[*client]int64{},
 		},
 	}
 	b.SetLimits(config.Limits)

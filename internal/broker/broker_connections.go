@@ -20,9 +20,6 @@ type connTable struct {
 
 	listeners map[string]*listenerUse // by name; guarded by mu
 
-	// Connections that may be closed to make room, each with the earliest time; guarded by mu.
-	evictable map[*client]int64
-
 	stopping bool // guarded by mu
 
 	// By client id: the connections that were admitted before their CONNECT was ordered, until it is.
@@ -49,11 +46,11 @@ func (b *Broker) enter(c *client) (refusal *cause.Cause) {
 	switch {
 	case b.conns.stopping:
 		refusal = cause.Stopping
-	case c.listener.isFull() && !b.evictOne(c.listener):
+	case c.listener.isFull() && !b.evictOneOf(c.listener, cause.ListenerFull):
 		refusal = cause.ListenerFull
-	case len(b.conns.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne(nil):
+	case len(b.conns.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne():
 		refusal = cause.NodeFull
-	case c.lacksMemoryToOpen() && !b.evictOne(nil):
+	case c.lacksMemoryToOpen() && !b.evictOne():
 		c.recordMemoryRefusal()
 		refusal = cause.Memory
 	}
@@ -65,7 +62,7 @@ func (b *Broker) enter(c *client) (refusal *cause.Cause) {
 	b.conns.open[c] = struct{}{}
 	c.listener.open++
 	if c.program == nil {
-		b.conns.evictable[c] = c.since + int64(evictAfter)
+		c.listener.evictable[c] = c.since + int64(evictAfter)
 	}
 	b.clients.Add(1)
 	b.counters.Connections.Add(1)
@@ -89,7 +86,7 @@ func (t *connTable) remove(c *client) {
 		c.listener.open--
 	}
 	delete(t.open, c)
-	delete(t.evictable, c)
+	delete(c.listener.evictable, c)
 }
 
 // closeAll refuses new connections and sends all clients away. It ends Broker.quit when they have
@@ -214,27 +211,32 @@ func (t *connTable) markEvictable(c *client, from int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, open := t.open[c]; open {
-		t.evictable[c] = from
+		c.listener.evictable[c] = from
 	}
 }
 
 func (t *connTable) unmarkEvictable(c *client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.evictable, c)
+	delete(c.listener.evictable, c)
 }
 
-// evictOne closes one evictable connection, and reports whether there was one. It takes one of the
-// given listener, unless that is nil. The caller holds conns.mu.
-func (b *Broker) evictOne(of *listenerUse) bool {
-	why := cause.NodeFull
-	if of != nil {
-		why = cause.ListenerFull
+// evictOne closes one evictable connection, and reports whether there was one. The caller
+// holds conns.mu.
+func (b *Broker) evictOne() bool {
+	for _, listener := range b.conns.listeners {
+		if b.evictOneOf(listener, cause.NodeFull) {
+			return true
+		}
 	}
+	return false
+}
 
+// evictOneOf is evictOne for the connections of one listener.
+func (b *Broker) evictOneOf(listener *listenerUse, why *cause.Cause) bool {
 	now, tried := b.elapsed(), 0
-	for c, from := range b.conns.evictable {
-		if from <= now && (of == nil || c.listener == of) {
+	for c, from := range listener.evictable {
+		if from <= now {
 			b.conns.remove(c)
 			b.clients.Go(func() { // closing a TLS connection may block
 				if c.outbox.isConnecting() {

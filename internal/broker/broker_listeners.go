@@ -15,24 +15,26 @@ type listenerUse struct {
 	name string // "" for the connections that an embedding program hands over
 	most int
 	open int // guarded by connTable.mu
+
+	// Connections that may be closed to make room, each with the earliest time; guarded by connTable.mu.
+	evictable map[*client]int64
 }
 
 func (u *listenerUse) isFull() bool { return u.most > 0 && u.open >= u.most }
 
 // useOf returns the counter for a listener, which may be nil.
 func (t *connTable) useOf(l Listener) *listenerUse {
-	use := &listenerUse{}
+	name, most := "", 0
 	if l != nil {
-		use = &listenerUse{name: l.Name(), most: l.MaxConnections()}
+		name, most = l.Name(), l.MaxConnections()
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if known := t.listeners[use.name]; known != nil {
-		return known
+	if t.listeners[name] == nil {
+		t.listeners[name] = &listenerUse{name: name, most: most, evictable: map[*client]int64{}}
 	}
-	t.listeners[use.name] = use
-	return use
+	return t.listeners[name]
 }
 
 // ListenerConnections returns the open connections of each listener, by name.

@@ -27,7 +27,7 @@ var sharedCode = []string{
 	"broker/streamclock.(*Tracker)", "broker/streamclock.(*doubts)",
 	"broker.(*Broker).enter", "broker.(*Broker).leave", "broker.(*Broker).closeAll", "broker.(*connTable)",
 	"broker.(*earlyAttempts)", "broker.(*resumeTurns)", "broker.(*markedListener)", "broker.(*program)",
-	"broker.(*dispatcher)", "broker.(*waitingPublishes)",
+	"broker.(*dispatcher)", "broker.(*waitingPublishes)", "broker.(*Broker).ListenerConnections",
 	"broker.(*queueTotal)", "broker.(*trustRefusals)", "broker.(*Broker).TrustRefusals",
 	"broker.(*Broker).deliverBatch", "broker.(*matching)", "broker.(*unorderedIndex)", "broker.(*bypassRules)",
 	"broker.(*unorderedClient).setFull",

@@ -115,13 +115,6 @@ type namedListener struct {
 func (l namedListener) Name() string        { return l.name }
 func (l namedListener) MaxConnections() int { return l.most }
 
-// dialListener is dial on a listener.
-func (k *kit) dialListener(l broker.Listener, name string, version mqtt.Version) *peer {
-	k.listener = l
-	defer func() { k.listener = nil }()
-	return k.dial(name, version)
-}
-
 // adopt makes a peer of the client's end of a connection.
 func (k *kit) adopt(name string, version mqtt.Version, conn net.Conn) *peer {
 	p := &peer{kit: k, name: name, version: version, conn: conn}

@@ -75,7 +75,10 @@ var refusedClients = map[*cause.Cause]returning{
 	cause.NodeFull:     {config: broker.Config{MaxConnections: 1}, prepare: anotherStays, unnamed: true},
 	cause.ListenerFull: {
 		listener: namedListener{"small", 1}, unnamed: true,
-		prepare: func(k *kit) { k.dialListener(namedListener{"small", 1}, "other", mqtt.V311).connect() },
+		prepare: func(k *kit) {
+			k.listener = namedListener{"small", 1}
+			anotherStays(k)
+		},
 	},
 	cause.UserFull: {
 		config:  broker.Config{MaxConnectionsPerUser: 1, Hooks: grantsAll(broker.Grant{User: "bob"}).Hooks},

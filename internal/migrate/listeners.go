@@ -3,6 +3,7 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -98,7 +99,23 @@ func (l *endpoint) obstacle(others []*endpoint) string {
 	case slices.ContainsFunc(others, func(other *endpoint) bool { return l.Collides(&other.Spec) }):
 		return "another listener has its port"
 	}
+
+	// Such an option stops the import, unless earlier releases have imported the file without the listener.
+	for _, o := range *l.options {
+		if line := o.name + "=" + o.value; !asFoxMQ(line) && !harmless(line) && l.differsFrom(others) {
+			return fmt.Sprintf("FoxMQ lacks its option %.40s, and could allow more without it", o.name)
+		}
+	}
 	return ""
+}
+
+// differsFrom reports whether the flags' settings and one login cannot describe a listener and others.
+func (l *endpoint) differsFrom(others []*endpoint) bool {
+	conflicts := func(other *endpoint) bool {
+		return other.Kind == l.Kind || other.HasTLS() && l.HasTLS() && other.TLSCertFiles[0] != l.TLSCertFiles[0]
+	}
+	_, sameLogin := commonLogin(append(slices.Clip(others), l))
+	return !sameLogin || slices.ContainsFunc(others, conflicts) || l.TLSRequireClientCert && l.Kind != listener.MQTTS
 }
 
 func (t *translation) takeListener(s *section, local bool) *endpoint {

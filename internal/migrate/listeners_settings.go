@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"slices"
 
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/listener"
@@ -128,14 +127,20 @@ func (l *endpoint) clientCertificates() table {
 // addConnectionLimit gives the node room for the clients of all its listeners. The limit of an only
 // listener becomes the node's.
 func (t *translation) addConnectionLimit(all []*endpoint) {
-	var sum int64
+	var sum, unlimited int64
+	var limit option
 	for _, l := range all {
+		if l.MaxConnections == 0 {
+			unlimited = usualConnections
+			continue
+		}
 		sum += int64(l.MaxConnections)
+		limit = l.limit
 	}
 
-	if sum > usualConnections || sum > 0 && len(all) == 1 {
-		first := slices.IndexFunc(all, func(l *endpoint) bool { return l.MaxConnections > 0 })
-		t.settings["max-connections"] = min(sum, maxCount)
-		t.note(all[first].limit, fmt.Sprintf("now max-connections = %d (for the whole node)", min(sum, maxCount)))
+	total := min(sum+unlimited, maxCount)
+	if total > usualConnections || sum > 0 && len(all) == 1 {
+		t.settings["max-connections"] = total
+		t.note(limit, fmt.Sprintf("now max-connections = %d (for the whole node)", total))
 	}
 }

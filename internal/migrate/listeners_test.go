@@ -53,3 +53,17 @@ func TestWebSocketsMayNameAnInterface(t *testing.T) {
 		t.Errorf("%v\n%s", err, got)
 	}
 }
+
+// Release 0.6.0 imports these files, without their second listener.
+func TestFurtherListenerWithAnUnknownOptionIsLeftOut(t *testing.T) {
+	for _, text := range []string{
+		"listener 1\nlistener 2\nmount_point a/",
+		"listener 1\ncertfile a\nlistener 2\nprotocol websockets\ncertfile b\npsk_hint h",
+		perListener + "listener 1\npassword_file p\nlistener 2\ncertfile c\npassword_file q\nbind_interface lo",
+	} {
+		got, err := translate(t, text)
+		if err != nil || !strings.Contains(got, "left out: FoxMQ lacks its option") || strings.Contains(got, ":2'") {
+			t.Errorf("%q: %v\n%s", text, err, got)
+		}
+	}
+}

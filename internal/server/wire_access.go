@@ -52,7 +52,7 @@ func (i *Instance) accessFilesChanged() {
 // warnOfOpenLogins warns of logins that permissions.toml does not limit.
 func (i *Instance) warnOfOpenLogins() {
 	i.warnOfUnlimitedSources()
-	i.warnOfListenerNames()
+	i.warnOfListeners()
 	if i.users != nil && !i.sources.TakeAllCertified() {
 		i.users.WarnOfUnlistedNames()
 	}

@@ -55,8 +55,16 @@ func TestHAProxyPassesOnlyVerifiedNames(t *testing.T) {
 	// The second connection resumes the TLS session, and shows no certificate.
 	resuming := s.trust(ann)
 	resuming.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+	var resumed bool
+	resuming.VerifyConnection = func(state tls.ConnectionState) error {
+		resumed = state.DidResume
+		return nil
+	}
 	for range 2 {
 		s.expectUser(s.connect("mqtts://"+fronts["named"], resuming, client.Options{Username: "other"}), "ann")
+	}
+	if !resumed {
+		t.Error("the TLS session was not resumed")
 	}
 	s.expectUser(s.connect("wss://"+fronts["web"], s.trust(ann), client.Options{}), "ann")
 

@@ -75,22 +75,6 @@ func newMosquitto(t *table, c *mosquittoTable) (_ Source, err error) {
 	return &mosquittoSource{files, c.Version, c.AllowAnonymous, c.UnlistedUsers, c.Listeners}, nil
 }
 
-// serves reports whether the source is asked for the clients of a listener.
-func (m *managed) serves(listener string) bool {
-	source, ok := m.source.(*mosquittoSource)
-	return !ok || source.listeners == nil || slices.Contains(source.listeners, listener)
-}
-
-// Listeners returns the names of listeners that the sources are limited to.
-func (s *Sources) Listeners() (names []string) {
-	for _, m := range s.all() {
-		if source, ok := m.source.(*mosquittoSource); ok {
-			names = append(names, source.listeners...)
-		}
-	}
-	return names
-}
-
 // Rights implements Directory.
 func (m *mosquittoSource) Rights(ctx context.Context, l *Login) (*Grant, error) {
 	certified := *l
@@ -165,6 +149,14 @@ func (s *Sources) TakeAllCertified() bool {
 	return slices.ContainsFunc(s.all(), func(m *managed) bool {
 		source, ok := m.source.(*mosquittoSource)
 		return ok && source.unlisted != "" && source.listeners == nil
+	})
+}
+
+// TakeAnyCertified is TakeAllCertified for the clients of at least one listener.
+func (s *Sources) TakeAnyCertified() bool {
+	return slices.ContainsFunc(s.all(), func(m *managed) bool {
+		source, ok := m.source.(*mosquittoSource)
+		return ok && source.takesCertified()
 	})
 }
 

@@ -24,9 +24,9 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 		return false, nil
 	}
 
-	if other := s.guardsOtherListeners(m); other != nil {
-		return true, fmt.Errorf("sources %q and %q serve different listeners, but a user of the cluster may use all; "+
-			"keep the sources, or replace their key listeners by access rules", m.name, other.name)
+	if source.listeners != nil {
+		return true, fmt.Errorf("source %q serves only some listeners, but a user of the cluster may use all; "+
+			"keep the source, or replace its key listeners by access rules", m.name)
 	}
 
 	rules, open := source.rulesOfAnyClient(name)
@@ -51,22 +51,6 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 	}
 	u.Rules = rules
 	return true, nil
-}
-
-// guardsOtherListeners returns a source of Mosquitto's that limits the clients of other listeners than
-// the given one does, or nil.
-func (s *Sources) guardsOtherListeners(given *managed) *managed {
-	own := given.source.(*mosquittoSource).listeners
-	for _, m := range s.all() {
-		other, ok := m.source.(*mosquittoSource)
-		if !ok || slices.Equal(other.listeners, own) {
-			continue
-		}
-		if _, open := other.files.Rules("", ""); !open || other.unlisted != unlistedAnonymous {
-			return m
-		}
-	}
-	return nil
 }
 
 // rulesOfAnyClient returns a user's rules with %c for the client ID. Without an ACL file, open is true.

@@ -51,6 +51,7 @@ func TestAnACLIsNotCopiedIfRightsWouldChange(t *testing.T) {
 		{"alice", "pattern c/%c", clusterBelow, "true <nil>"},
 		{"alice", "pattern a", "default = 'allow'", "differ in their default"},
 		{"alice", "pattern a", clusterBelow + "default = 'allow'", "differ in their default"},
+		{"alice", "pattern a", "listeners = ['mqtts']", "serves only some listeners"},
 		{"bob", "pattern a", "", "false <nil>"},
 	} {
 		got := fmt.Sprint(withACL(t, c.acl, c.more).CopyACL(c.user, &replicated.User{}))

@@ -216,7 +216,7 @@ func findLeftovers(path, user string) (left leftovers) {
 
 	// The setting unlisted-names concerns only the names that no source takes.
 	refusesUnlisted := settings.UnlistedNames == "refuse"
-	sourceTakes := others.TakeAllCertified() || slices.Contains(others.MosquittoUsers(), user)
+	sourceTakes := others.TakeAnyCertified() || slices.Contains(others.MosquittoUsers(), user)
 	isCertified := settings.CertifiesUsers() || store.TrustsName(user)
 	left.canLogIn = isCertified && (sourceTakes || !refusesUnlisted) || others.TakeUnproven(user)
 
