@@ -101,13 +101,12 @@ type Options struct {
 	SecureWebSockets     bool   `flag:"secure-websockets" group:"Listeners" help:"listen for MQTT over WebSocket over TLS"`
 	SecureWebSocketsAddr string `flag:"secure-websockets-addr" group:"Listeners" is:"host:port" default:"0.0.0.0:8443" needs:"secure-websockets" help:"where to listen for MQTT over WebSocket over TLS (TCP)"`
 
-	// Whether to listen for MQTT over QUIC, and on which UDP address. The ALPN protocol is "mqtt",
-	// and one stream carries all packets.
+	// Whether to listen for MQTT over QUIC, and on which UDP address.
 	QUIC     bool   `flag:"quic" group:"Listeners" help:"listen for MQTT over QUIC"`
 	QUICAddr string `flag:"quic-addr" group:"Listeners" is:"host:port" default:"0.0.0.0:14567" needs:"quic" help:"where to listen for MQTT over QUIC (UDP)"`
 
 	// A Unix socket for MQTT clients on this machine. Only the user and the group that the node
-	// runs as can use it. Default: none.
+	// runs as can use it.
 	UnixSocket string `flag:"unix-socket" group:"Listeners" is:"path" like:"/run/foxmq/mqtt.sock" help:"path of a Unix socket for MQTT clients"`
 
 	// Bind the addresses above as those of [[listener]] tables: 0.0.0.0 means only IPv4, [::] only
@@ -115,8 +114,7 @@ type Options struct {
 	ExactAddresses bool `flag:"exact-addresses" group:"Listeners" help:"MQTT listeners bind 0.0.0.0 only for IPv4, [::] only for IPv6, and a name on all its addresses"`
 
 	// The origins (web sites) whose scripts may connect over WebSocket, separated by commas.
-	// Default: all. A client that sends no origin is always accepted. Paho for Python sends one, made
-	// of the host and port that it dials, which must be listed too.
+	// Default: all. Paho for Python sends the address that it dials, which must be listed too.
 	WebSocketsOrigins []string `flag:"websockets-origins" group:"Listeners" is:"sites" like:"https://example.org,https://example.net" needs:"websockets,secure-websockets" help:"web sites whose scripts may connect, such as https://example.org,https://example.net (default: all)"`
 
 	// Expect a PROXY protocol header, version 1 or 2, at the start of every MQTT and
@@ -129,8 +127,8 @@ type Options struct {
 	TrustedProxies []netip.Prefix `flag:"trusted-proxies" group:"Listeners" is:"networks" like:"192.0.2.0/24,2001:db8::1" needs:"proxy-protocol,websockets,secure-websockets" help:"networks, such as 192.0.2.0/24,2001:db8::1, whose PROXY protocol and X-Forwarded-For headers are trusted"`
 
 	// PEM files with the TLS certificate and its key. They are read again when they change.
-	// Default: the node creates a certificate. To trust it, give clients the file key_N.crt. Phones
-	// trust only certificate authorities, so give them authority_N.crt.
+	// Default: the node creates a certificate. To trust it, give programs the file key_N.crt, and
+	// phones authority_N.crt.
 	TLSCertFile string `flag:"tls-cert-file" group:"TLS" is:"file" like:"cert.pem" needs:"mqtts,secure-websockets,quic,admin-tls" help:"PEM file with the certificate (default: generated; clients trust key_N.crt)"`
 	TLSKeyFile  string `flag:"tls-key-file" group:"TLS" is:"file" like:"cert-key.pem" needs:"mqtts,secure-websockets,quic,admin-tls" help:"PEM file with the certificate's key (default: the node's key)"`
 
@@ -139,8 +137,7 @@ type Options struct {
 	ServerName string `flag:"server-name" group:"TLS" is:"name" default:"foxmq.local" needs:"mqtts,secure-websockets,quic,admin-tls" unless:"tls-cert-file" help:"host name in the generated certificate"`
 
 	// A PEM file with the authorities whose client certificates are accepted. Default: clients are
-	// not asked for a certificate. WebSocket clients are never asked: browsers have no such
-	// certificate, and some would close the connection.
+	// not asked for a certificate. WebSocket clients are never asked.
 	TLSClientCAFile string `flag:"tls-client-ca-file" group:"TLS" is:"file" like:"clients.pem" needs:"mqtts,quic" help:"PEM file with the authorities whose client certificates are accepted; not used for WebSocket clients"`
 
 	// A file with revocation lists (CRL) of these authorities: any number in PEM form, or one in
@@ -157,7 +154,7 @@ type Options struct {
 	TLSUsernameFromCert bool `flag:"tls-username-from-cert" group:"TLS" needs:"mqtts,quic" help:"use the common name of a client's certificate as its user name; such a client needs no password"`
 
 	// Refuse clients without a certificate on the TLS and QUIC listeners. A client must still log in,
-	// unless tls-username-from-cert is set. The other listeners are not affected.
+	// unless tls-username-from-cert is set.
 	TLSRequireClientCert bool `flag:"tls-require-client-cert" group:"TLS" needs:"mqtts,quic" help:"refuse clients without a certificate on the TLS and QUIC listeners"`
 
 	// Accept clients that give no user name.
@@ -251,11 +248,10 @@ type Options struct {
 	// every backup-every, and after a change of members. Followers ignore it. Default: no backups.
 	BackupDir string `flag:"backup-dir" group:"Node" is:"directory" like:"/var/backups/foxmq" only:"member" help:"directory into which this member writes backups by itself (default: none)"`
 
-	// The time between two backups in backup-dir. Seconds, or with a unit: 90m, 12h, 7d.
+	// The time between two backups in backup-dir.
 	BackupEvery time.Duration `flag:"backup-every" group:"Node" default:"24h" from:"1s" to:"366d" only:"member" needs:"backup-dir" help:"time between two backups in --backup-dir"`
 
-	// How many of its backups this member keeps in backup-dir. It deletes the oldest only after it has
-	// verified a new one.
+	// How many of its backups this member keeps in backup-dir.
 	BackupKeep int `flag:"backup-keep" group:"Node" default:"7" from:"1" to:"100000" only:"member" needs:"backup-dir" help:"how many of its backups this member keeps in --backup-dir"`
 
 	// A token from foxmq invite, with which this node joins a cluster as a follower: it serves
@@ -312,7 +308,6 @@ type Options struct {
 
 	// The address at which MQTT 5 clients reach this node. Nodes that have this setting redirect
 	// clients to each other when they are near their limits or are being drained (foxmq drain).
-	// Default: none.
 	ServerReference string `flag:"server-reference" group:"Listeners" is:"server" like:"node0.example.org:1883" help:"address at which MQTT 5 clients reach this node; nodes with this setting redirect clients to each other when full or draining"`
 
 	// The limit on open connections, including those that have not sent CONNECT. If the system's
@@ -320,8 +315,7 @@ type Options struct {
 	MaxConnections int `flag:"max-connections" group:"Limits on connections" live:"new" default:"100000" from:"1" to:"1073741824" help:"maximum number of open connections; also limited by ulimit -n"`
 
 	// The limit on open connections from one IP address; 0: no limit. IPv6 addresses count as one
-	// if their first 64 bits are the same. Many clients may share one address behind a router or
-	// a proxy.
+	// if their first 64 bits are the same.
 	MaxConnectionsPerAddress int `flag:"max-connections-per-address" group:"Limits on connections" from:"0" to:"1073741824" help:"maximum open connections from one IPv4 address or one IPv6 /64; 0: no limit"`
 
 	// How many clients one user may have connected to this node; 0: no limit. A user's limit in
@@ -335,19 +329,19 @@ type Options struct {
 	BanTime  time.Duration `flag:"ban-time" group:"Access" default:"10m" from:"1s" to:"365d" needs:"ban-after" help:"how long --ban-after blocks an address"`
 
 	// How long a client has to connect, and how long a publish may wait while buffers are full and
-	// nothing is ordered. Seconds, or with a unit: 10s, 1m30s.
+	// nothing is ordered.
 	ConnectTimeout time.Duration `flag:"connect-timeout" group:"Limits on connections" default:"10s" from:"1s" to:"1h" help:"how long a client may take to connect, and a publish may wait while buffers are full and nothing is ordered"`
 
 	// The longest keep alive interval for MQTT 5 clients. It also applies to clients that ask for
 	// no keep alive. 0: no limit.
 	MaxKeepAlive time.Duration `flag:"max-keep-alive" group:"Limits on connections" live:"new" default:"1h" from:"0" to:"65535s" help:"longest keep alive for MQTT 5 clients, also applied to those that ask for none; 0: no limit"`
 
-	// The longest time that a session is kept after its client disconnects. Seconds, or with a
-	// unit: 90m, 12h, 7d. 0 keeps no session; the highest value keeps them for ever.
+	// The longest time that a session is kept after its client disconnects. 0 keeps no session;
+	// the highest value keeps them for ever.
 	MaxSessionExpiry time.Duration `flag:"max-session-expiry" group:"Limits on connections" live:"new" default:"7d" from:"0" to:"4294967295s" help:"longest time that a session is kept after its client disconnects; 0: no session is kept"`
 
 	// The largest MQTT packet, with topic and properties. The default has room for a payload of
-	// 8 MiB. Bytes, or with a unit: KiB, MiB.
+	// 8 MiB.
 	MaxPacketSize int `flag:"max-packet-size" group:"Limits on messages" live:"new" is:"bytes" default:"8320KiB" from:"1KiB" to:"16MiB" help:"largest MQTT packet, including topic and properties"`
 
 	// The largest payload of a message or will. An MQTT 5 client that publishes a larger one stays
@@ -364,7 +358,7 @@ type Options struct {
 	MaxSubscriptions int `flag:"max-subscriptions" group:"Limits on messages" live:"all" default:"10000" from:"1" to:"1073741824" help:"maximum subscriptions of a client without a persistent session"`
 
 	// The memory for the subscriptions of all clients without a persistent session. Each takes
-	// about 1 KiB. One user may use up to 7/8.
+	// about 1 KiB.
 	MaxSubscriptionBytes int `flag:"max-subscription-bytes" group:"Limits on messages" live:"all" is:"bytes" default:"2000MiB" from:"1KiB" to:"1024GiB" help:"memory for the subscriptions of all clients without a persistent session; each takes about 1KiB"`
 
 	// How many messages per second a client may publish, and how many bytes per second of topic,
@@ -381,8 +375,7 @@ type Options struct {
 	// acknowledgement. An MQTT 5 client may ask for fewer.
 	MaxInflightOut int `flag:"max-inflight-out" group:"Limits on messages" live:"new" default:"1024" from:"1" to:"1024" help:"maximum messages that are sent to one client and not yet acknowledged"`
 
-	// How many topic aliases one client may have in each direction. An alias is a number that
-	// replaces the topic in a PUBLISH.
+	// How many topic aliases one client may have in each direction.
 	MaxTopicAliases int `flag:"max-topic-aliases" group:"Limits on messages" live:"new" default:"32" from:"1" to:"65535" help:"maximum topic aliases of one client in each direction"`
 
 	// How many messages and bytes may be queued for one connected client. Beyond that, QoS 0 is

@@ -18,7 +18,7 @@ import (
 type refusedQuery struct {
 	Name   string `query:"name" jsonschema:"list only the messages of this bridge, even if it has been removed"`
 	Cursor string `query:"cursor" jsonschema:"the cursor from the previous page"`
-	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"the number of rows on a page"`
+	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows per page"`
 }
 
 func (q *refusedQuery) Check() error {

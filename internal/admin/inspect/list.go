@@ -24,7 +24,7 @@ const (
 // Paging selects a page of a list.
 type Paging struct {
 	Page  int    `query:"page" default:"1" from:"1" to:"500000"`
-	Limit int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"the number of rows on a page"`
+	Limit int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows per page"`
 	Order string `query:"order" default:"asc" of:"asc,desc"`
 }
 

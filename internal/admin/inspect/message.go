@@ -41,7 +41,7 @@ const (
 
 // Payloads says how much of the payloads and properties of messages is shown.
 type Payloads struct {
-	PayloadLimit int  `query:"payload_limit" default:"1024" to:"65536" jsonschema:"how many bytes of each payload are shown"`
+	PayloadLimit int  `query:"payload_limit" default:"1024" to:"65536" jsonschema:"bytes shown of each payload"`
 	Visible      bool // the caller may see payloads
 }
 

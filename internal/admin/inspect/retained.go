@@ -35,7 +35,7 @@ func (c *Cluster) pageBytes() int { return cmp.Or(int(c.fittedPage.Load()), maxP
 // Scrolling selects a page of a list that has a cursor.
 type Scrolling struct {
 	Cursor string `query:"cursor" jsonschema:"the cursor of the previous page"`
-	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"the number of rows on a page"`
+	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows per page"`
 }
 
 // Scroll is a page of a list that is sorted by topic.

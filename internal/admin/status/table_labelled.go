@@ -124,21 +124,21 @@ var sourceMetrics = []metric{
 	{"Refused", "source_refused_total", "Logins that the user source refused."},
 	{"Unknown", "source_unknown_total", "Logins of users that the user source does not know."},
 	{"Unanswered", "source_unanswered_total", "Logins refused because the user source did not answer."},
-	{"Failing", "source_failing", "Whether the user source did not answer when it was last asked (1), or did (0)."},
+	{"Failing", "source_failing", "Whether the user source did not answer when it was last asked."},
 	{"Cached", "source_cached_total", "Logins decided by a cached answer of the user source."},
 }
 
 // bridgeMetrics are the metrics of each bridge. The label "bridge" has its name.
 var bridgeMetrics = []metric{
-	{"Owned", "bridge_owned", "Whether any node runs the bridge (1), or none does (0)."},
-	{"Running", "bridge_running", "Whether this node runs the bridge (1), or not (0)."},
+	{"Owned", "bridge_owned", "Whether any node runs the bridge."},
+	{"Running", "bridge_running", "Whether this node runs the bridge."},
 	{
 		"Unfit",
 		"bridge_unfit",
 		"Whether this node cannot run the bridge (1), because it lacks a secret or the needed part of the stream.",
 	},
-	{"Paused", "bridge_paused", "Whether an operator has paused the bridge (1), or not (0)."},
-	{"Failing", "bridge_failing", "Whether this node runs the bridge and is retrying after a failure (1), or not (0)."},
+	{"Paused", "bridge_paused", "Whether an operator has paused the bridge."},
+	{"Failing", "bridge_failing", "Whether this node runs the bridge and is retrying after a failure."},
 	{
 		"LagMessages",
 		"bridge_lag_messages",
@@ -166,7 +166,7 @@ var bridgeMetrics = []metric{
 	{
 		"Refusing",
 		"bridge_refusing",
-		"Whether publishers are refused because the backlog is at its limit (1), or not (0).",
+		"Whether publishers are refused because the backlog is at its limit.",
 	},
 	{
 		"Lost",

@@ -3,7 +3,7 @@ package status
 // nodeMetrics describe the process and its part in the cluster.
 var nodeMetrics = []metric{
 	{"Member", "member", "Number of this node in the address book; from 256 for a follower."},
-	{"Ready", "ready", "Whether the node is ready to serve clients (1) or not (0)."},
+	{"Ready", "ready", "Whether the node is ready to serve clients."},
 	{"Alone", "alone", "Whether the node has no address book and no follower (1), and so is not in a cluster."},
 	{"Memory.Heap", "memory_heap_bytes", "Size of the objects on the heap, including garbage."},
 	{
@@ -13,7 +13,7 @@ var nodeMetrics = []metric{
 	},
 	{"Memory.Limit", "memory_limit_bytes", "Memory that the node may use; 0 if it knows of no limit."},
 	{"Memory.Used", "memory_used_bytes", "Use of that memory, including the room for garbage and checkpoints."},
-	{"Memory.Refusing", "memory_refusing", "Whether the node refuses clients for lack of memory (1) or not (0)."},
+	{"Memory.Refusing", "memory_refusing", "Whether the node refuses clients for lack of memory."},
 	{"Memory.Needed", "memory_needed_bytes", "Memory that the node needs to match the others; 0 if it has enough."},
 
 	{"History.Fetching", "history_fetching_indexes", "Indexes that this node's history lacks and may still get."},

@@ -7,7 +7,7 @@ var storageMetrics = []metric{
 	{"Disk.Limit", "store_limit_bytes", "The part of that space that the state may take."},
 	{"Disk.Used", "store_used_bytes", "Use of that part, including changes that wait for a checkpoint."},
 	{"Disk.Enforced", "store_limit_enforced", "Whether the state stops at that limit (1) or the node only warns (0)."},
-	{"Disk.Refusing", "store_refusing", "Whether the node refuses clients for lack of disk space (1) or not (0)."},
+	{"Disk.Refusing", "store_refusing", "Whether the node refuses clients for lack of disk space."},
 	{"Store.Log.Bytes", "store_log_bytes", "Size of the event log on the disk."},
 	{"Store.Log.Segments", "store_log_segments", "Segments (files) of the event log on the disk."},
 	{

@@ -32,8 +32,7 @@ A node sees every token that it checks. So never let several nodes accept one ad
 publisher's token: whoever captures one node could use it on the others, and an administrator can
 remove members. Copy tokens.toml to other nodes only if it has nothing but viewers.
 
-For commands, --admin-token-file may be a directory, with a file named after each host. A host is
-sent only its own. foxmq setup writes such a directory; for a running cluster, add --existing.`
+foxmq setup writes a token for each host; for a running cluster, add --existing.`
 
 // NewToken returns the command foxmq token.
 func NewToken() *cobra.Command {

@@ -31,15 +31,13 @@ acknowledged before the command: sessions, queues and their messages, retained m
 cluster's users, and bridges with their unsent messages. The backup is verified while it is
 downloaded, and FILE appears only when it is complete. foxmq restore reads it.
 
-The state is then loaded, as at a node's start, if enough memory is free. If it does not load, the
-command fails, leaves FILE as it is, and keeps the backup as FILE.unloadable.
+If enough memory is free, the command also checks that the state loads, and fails if it does not.
 
 --history adds the message history that the node keeps with --keep-stream, which serves readers of
 the past and receipts.
 
 Without a quorum, --without-quorum saves the newest checkpoint that enough members have signed,
-from any of the nodes in FOXMQ_ADMIN. It lacks whatever was acknowledged later; the command prints
-its index and age. foxmq members recover keeps all that a surviving node has.
+from any of the nodes in FOXMQ_ADMIN. It lacks whatever was acknowledged later.
 
 Keep the configuration directory of each node as well: its key, users.toml, secrets and settings are
 not in the backup.`

@@ -36,8 +36,8 @@ are kept. Message history that is already in the data directory is kept where it
 the restored stream. The command prints which data it leaves out. Cluster users and bans return to
 what they were, so repeat later removals, password changes and bans before clients connect.
 
-Verifying includes loading the state, as at a node's start. If too little memory is free for that,
-the command says "not loaded", and goes on.
+Verifying includes loading the state. If too little memory is free for that, the command says "not
+loaded", and goes on.
 
 A node of a running cluster needs no backup: it fetches everything from the others. If all nodes
 have lost their data, or to return to an earlier state, stop all nodes, restore the same FILE on

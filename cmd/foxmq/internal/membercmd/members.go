@@ -34,6 +34,11 @@ operator run foxmq members approve on the new address book. The list takes effec
 thirds of its own members are ready, too: existing members that have approved, and new members that
 have caught up. Clients of the members that stay are not disconnected.
 
+The commands add, remove and replace return when the new list is in force, or else print which
+approvals or new members are still missing. They refuse a change that would lose the quorum, and on
+a terminal ask for confirmation before a member's key is erased. If a member leaves, they warn if
+the others lack its data, and list the users, bans, quotas, queues and bridges that it last changed.
+
 STATE is asked (the node that answered), connected, missing, or unresponsive (connected but not
 keeping up, as with a full disk). Below the table is what members still fetch of the history.`
 

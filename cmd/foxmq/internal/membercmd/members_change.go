@@ -31,17 +31,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const changeLong = `The command writes the new address book, and asks the nodes in --admin to approve it. It returns
-when the new member list is in force, or else prints which approvals or new members are still
-missing. It refuses a change that would lose the quorum, and warns if the others lack the data of a
-member that leaves. On a terminal it asks for confirmation before a member's key is erased. For each
-member that leaves, it lists the users, bans, quotas, queues and bridges which it last changed.`
+const changeLong = `The command writes the new address book, and asks the nodes in --admin to approve it.
+foxmq members --help describes its checks and its output.`
 
 const joinLong = `
 
-It is safest to create each new member's key on its own machine with foxmq address-book new-key, and
-pass the public keys to --public-key, in the order of the arguments. Then you copy only the address
-book. Otherwise this command creates the private keys, and you must copy them too.`
+It is safest to pass public keys from foxmq address-book new-key to --public-key, in the order of
+the arguments. Otherwise this command creates the private keys, and you must copy them along with
+the address book.`
 
 // change holds the arguments and flags of a command that changes the members.
 type change struct {

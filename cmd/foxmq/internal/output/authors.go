@@ -9,7 +9,7 @@ import (
 // WithAuthors adds the flag --authors to a command that prints a table. The column is optional,
 // because scripts may read the table.
 func WithAuthors(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().Bool("authors", false, "add a column with the member of the cluster that last changed each")
+	cmd.Flags().Bool("authors", false, "add a column with the member that last changed each")
 	return cmd
 }
 

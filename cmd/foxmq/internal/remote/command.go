@@ -113,7 +113,7 @@ func ListCommand[T any](
 // that flag, to the default nodes.
 func MembersCommand(cmd *cobra.Command, run func(*cobra.Command, Nodes, []string) error) *cobra.Command {
 	addrs := cmd.Flags().StringSlice("admin", nil,
-		"admin addresses of several members, instead of --admin-addr, as `A,B,C` (default FOXMQ_ADMIN)")
+		"admin addresses of several members, as `A,B,C` (default FOXMQ_ADMIN)")
 	return WithNodes(cmd, func(cmd *cobra.Command, nodes Nodes, args []string) error {
 		if len(*addrs) > 0 {
 			named := Nodes(container.Map(*addrs, nodes[0].Client))

@@ -30,10 +30,8 @@ time. With fewer than four members the quorum needs them all, so the answer is f
 This question needs a token, which the command finds by itself for a node on this machine.
 
 Without --admin-addr, the address comes from FOXMQ_ADMIN_ADDR, or from admin-addr in foxmq.toml of
-CONFIG_DIR (default foxmq.d). If neither is set and the node has fallen back to a free port because
-the default port was in use, that port is used. With FOXMQ_ADMIN=A,B,C and no CONFIG_DIR, the
-command tells whether any of those nodes is ready, and names the others that are not on standard
-error.`
+CONFIG_DIR (default foxmq.d). With FOXMQ_ADMIN=A,B,C and no CONFIG_DIR, the command tells whether
+any of those nodes is ready, and names the others that are not on standard error.`
 	spare := cmd.Flags().Bool("spare", false, "ask whether the cluster can do without this node and its disk now")
 	wait := cmd.Flags().Duration("wait", 0, "how long to go on asking until the answer is yes")
 	readAccess := remote.BindAccessIf(cmd, spare, remote.TokenSettings...)

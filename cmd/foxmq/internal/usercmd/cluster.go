@@ -32,7 +32,7 @@ func orCluster(cmd *cobra.Command, ask remote.Func, fileFlags ...string) *cobra.
 	send := cmd.RunE
 	cluster := false
 	cmd.Flags().BoolVar(&cluster, "cluster", false,
-		"act on the users that the cluster stores, through a running node, instead of on users.toml")
+		"act on the cluster's users, through a running node, not on users.toml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		do := edit
 		useless := clusterFlags
