@@ -35,10 +35,15 @@ func (n *node) ignoreFile() string {
 	return string(text)
 }
 
-// ignores checks the patterns that follow those which every file has.
+// ignores checks the pattern of the history files, and those that follow the ones which every file has.
 func (n *node) ignores(want ...string) {
 	n.t.Helper()
-	got := strings.Split(strings.TrimSpace(n.ignoreFile()), "\n")[1+len(keyDirNames):]
+	lines := strings.Split(strings.TrimSpace(n.ignoreFile()), "\n")
+	if !slices.Contains(lines, "/history_*.toml") {
+		n.t.Errorf("git sees the history files: it ignores %q", lines)
+	}
+
+	got := lines[1+len(keyDirNames):]
 	slices.Sort(got)
 	slices.Sort(want)
 	if !slices.Equal(got, want) {

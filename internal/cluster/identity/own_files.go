@@ -13,7 +13,7 @@ var dataNames = []string{
 	"user-rules.json", "user-rules.json.partial", "permission-entries.json", "former-rules.json", "revoked.txt",
 	"BACKUP-INDEX", "OLD-TRUST", "admin-token", "admin-addr", "admin-fallback", "LOSSES", "CLOCK", "CLOCK-FLOOR",
 	"BOUNDED", "PLACE", "UNUSED", "alone", "follower", "fetch", "INSTALL", "aside-*",
-	"restoring", "restored", "replaced",
+	"restoring", "restored", "replaced", "CAUGHT-UP",
 }
 
 // keyDirNames matches what only nodes write beside their keys. It lacks key_N.pem and key_N.crt, which
