@@ -1,7 +1,7 @@
 package identity
 
 import (
-	"cmp"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -46,11 +46,11 @@ func (id *Identity) offerFreshStart(refusal error, found []finding, present *add
 		if f.err == nil {
 			continue
 		}
-		if !f.foreign { // it cannot be read, so nobody knows what it has
+		if !f.mayBeOfEarlierDemo(present) {
 			return refusal
 		}
 		dirs = append(dirs, f.dir)
-		books = append(books, cmp.Or(f.founding, present))
+		books = append(books, f.founding)
 		for _, l := range f.chain[min(1, len(f.chain)):] {
 			books = append(books, BookOf(f.founding, l))
 		}
@@ -72,6 +72,15 @@ func (id *Identity) offerFreshStart(refusal error, found []finding, present *add
 	return hint.With(refusal,
 		"%s; to start afresh, and lose all stored messages, sessions and cluster users, stop the nodes and run: %s",
 		hint.Of(refusal), removeCommand(slices.Compact(paths)))
+}
+
+// mayBeOfEarlierDemo reports whether the refusal of a directory is what a demo gets when its book is made
+// anew. Unknown data, or a book with some of the old keys, rather calls for a repair.
+func (f *finding) mayBeOfEarlierDemo(present *addressbook.Book) bool {
+	if f.alone { // a broker that is to join other machines has the only copy of its data
+		return present.Later == nil && isOnOneHost(present)
+	}
+	return errors.Is(f.err, errForeignData)
 }
 
 // isOnOneHost reports whether all addresses of a book have the same host.

@@ -6,9 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -64,10 +66,10 @@ func TestOneCommandStartsADemoAfreshWithANewBook(t *testing.T) {
 	three := newCluster(t, "127.0.0.1:1", "127.0.0.2:1", "localhost:3")
 	containers := newCluster(t, "172.18.0.2:1", "172.18.0.3:1")
 	for what, books := range map[string][2]cluster{
-		"more nodes":        {one, three},
-		"fewer nodes":       {three, one},
-		"containers":        {containers, three},
-		"a member left out": {three, three.moved(0, 1)},
+		"more nodes":  {one, three},
+		"fewer nodes": {three, one},
+		"containers":  {containers, three},
+		"new keys":    {three, newCluster(t, "127.0.0.1:1", "127.0.0.2:1", "localhost:3")},
 	} {
 		t.Run(what, func(t *testing.T) {
 			n := newAwkwardNode(t)
@@ -86,7 +88,7 @@ func TestOneCommandStartsADemoAfreshWithANewBook(t *testing.T) {
 }
 
 func TestOneCommandStartsAfreshAfterRunningAlone(t *testing.T) {
-	c := newCluster(t, "a:1", "b:1")
+	c := newCluster(t, "127.0.0.1:1", "127.0.0.1:2")
 	n := newAwkwardNode(t)
 	n.work(1)
 	n.give(c, c.keys[1])
@@ -123,6 +125,36 @@ func TestAClusterOnSeveralMachinesIsOfferedNoFreshStart(t *testing.T) {
 	n.remove(id.DataDir)
 	if command := id.ForgetCommand(); command != "" {
 		t.Errorf("without data: %s", command)
+	}
+}
+
+func TestDataThatMayBeNoDemosIsOfferedNoFreshStart(t *testing.T) {
+	local := []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
+	old, other := newCluster(t, local...), newCluster(t, local...)
+	changed := cluster{t, &addressbook.Book{Members: slices.Clone(old.book.Members)}, slices.Clone(old.keys)}
+	changed.book.Members[2], changed.keys[2] = other.book.Members[2], other.keys[2]
+
+	runOld := func(n *node) { n.runAll(old) }
+	for what, c := range map[string]struct {
+		run  func(*node)
+		next cluster
+	}{
+		"a lone broker gets remote hosts": {func(n *node) { n.work(1) }, newCluster(t, "a:1", "b:1")},
+		"one changed key":                 {runOld, changed},
+		"a member left out":               {runOld, old.moved(0, 1)},
+		"an unknown founding book": {func(n *node) {
+			n.give(old, old.keys[0])
+			n.remove(filepath.Join(n.work(1).DataDir, store.IdentityFile))
+		}, other},
+	} {
+		t.Run(what, func(t *testing.T) {
+			n := newNode(t)
+			c.run(n)
+			n.give(c.next, c.next.keys[0])
+			if command := n.freshStart(); command != "" {
+				t.Error(command)
+			}
+		})
 	}
 }
 

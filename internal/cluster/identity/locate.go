@@ -10,7 +10,6 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/booklist"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // locate finds the node's data directory, and reads the founding book (the address book with which
@@ -46,8 +45,7 @@ func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 type finding struct {
 	dir string
 	owner
-	err     error
-	foreign bool // err says that the data does not fit the address book
+	err error
 }
 
 // belongsTo reports whether the directory belongs to the member with the key, or to the member that
@@ -66,10 +64,8 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 		if o.empty {
 			continue
 		}
-		foreign := false
 		if err == nil {
 			err = o.belongs(dir, cfg.file(config.AddressBookFile), present)
-			foreign = hint.Of(err) != ""
 		}
 
 		// The directory has no identity file, so take the number from the address book or the
@@ -80,7 +76,7 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 				o.node, _ = numberOf(filepath.Base(dir))
 			}
 		}
-		found = append(found, finding{dir, o, err, foreign})
+		found = append(found, finding{dir, o, err})
 	}
 	return found
 }

@@ -146,6 +146,9 @@ func refuse(remedy, cause string, args ...any) error {
 	return hint.With(fmt.Errorf(cause, args...), "%s", remedy)
 }
 
+// errForeignData is in the refusal of data whose cluster has nothing in common with the address book.
+var errForeignData = errors.New("belongs to another cluster")
+
 // otherKeys turns an error of chain.fits into a refusal that says how the address book's keys
 // differ from those of the members in l.
 func otherKeys(dir, path string, l *membership.List, err error) error {
@@ -155,7 +158,7 @@ func otherKeys(dir, path string, l *membership.List, err error) error {
 	}
 	if !ok || len(differ.Missing) == len(l.Members) {
 		return refuse("use that cluster's address book, or a new directory: --data-dir",
-			"%s belongs to another cluster: none of that cluster's keys is in %s", dir, path)
+			"%s %w: none of that cluster's keys is in %s", dir, errForeignData, path)
 	}
 	return refuse("restore the keys: addresses may be edited, members change by foxmq members",
 		"%s has other keys than the cluster of %s: %s", path, dir, difference(l, differ))
