@@ -24,8 +24,13 @@ func (t *translation) addBridges() {
 		o := s.take("connection")
 		name := strings.Trim(regexp.MustCompile(`[^a-z0-9_]`).ReplaceAllString(strings.ToLower(o.value), "-"), "-_")
 		remote := t.remote(s, name, o)
+		rules, weakened := t.takeRules(s, o)
+		if len(weakened) > 0 {
+			t.keepQoS0(remote, weakened[0])
+		}
+
 		before := len(all)
-		for i, rules := range t.divide(t.takeRules(s, o), o) {
+		for i, rules := range t.divide(rules, o) {
 			bridge := newPart(name, remote, i)
 			if len(t.errs) == 0 { // or the same mistake would be reported again
 				plans = t.addRules(plans, bridge, rules, o)
@@ -42,6 +47,29 @@ func (t *translation) addBridges() {
 	}
 	if all != nil {
 		t.addFile(spec.File, t.encode(table{"bridge": all}))
+		t.noteBridgesOnly()
+	}
+}
+
+// keepQoS0 makes a bridge keep all messages in an outage, since it sends some of a line at QoS 1 at
+// QoS 0. A clean bridge is meant to lose them.
+func (t *translation) keepQoS0(remote table, weakened option) {
+	isClean := remote["clean"] == mqttbridge.CleanOut || remote["clean"] == mqttbridge.CleanBoth
+	if _, drops := remote["queue-qos0"]; !drops || isClean {
+		return
+	}
+
+	delete(remote, "queue-qos0")
+	t.note(weakened, "a line with a prefix sends some of these messages at QoS 0; so that no outage loses them, "+
+		"the bridge also keeps QoS 0, unlike Mosquitto; to drop that, import a copy in which the lines do not overlap")
+}
+
+// noteBridgesOnly reports the switches that the bridges have taken over, but that concern clients too.
+func (t *translation) noteBridgesOnly() {
+	for _, name := range []string{"queue_qos0_messages", "upgrade_outgoing_qos"} {
+		if o := t.global.peek(name); t.takeLooseSwitch(&t.global, name) != "" {
+			t.note(o, "applies to bridges only, not to clients")
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -86,6 +88,54 @@ func TestALineAtQoS0DoesNotWeakenAnother(t *testing.T) {
 	p, _ := importBridge(t, "upgrade_outgoing_qos true\n"+bridge+"topic b out 1")
 	if p.Match("a").QoSOf(1) != 0 || p.Match("b").QoSOf(0) != 1 {
 		t.Errorf("with upgrade_outgoing_qos, the line's QoS must count:\n%s", p.Spec.Config)
+	}
+}
+
+// topicLines returns so many lines, of which none overlaps another.
+func topicLines(count int, rest string) (text string) {
+	for i := range count {
+		text += fmt.Sprintf("topic other/%d %s\n", i, rest)
+	}
+	return text
+}
+
+func TestOtherLinesLeaveRoomForTheHighestQoS(t *testing.T) {
+	const overlap = "topic # out 0 l/ r/\ntopic +/alarm/x out 1\n"
+	for _, others := range []string{topicLines(33, "both 1"), topicLines(70, "in 1"), topicLines(70, "out 1")} {
+		p, _ := importBridge(t, bridge+overlap+others)
+		if p.Match("l/alarm/x").QoSOf(1) != 1 || !p.Traits.DropsQoS0 {
+			t.Errorf("an outage loses an alarm, or keeps QoS 0:\n%s", p.Spec.Config)
+		}
+	}
+}
+
+func TestABridgeKeepsQoS0IfALineStaysWeakened(t *testing.T) {
+	full := "topic # out 0 l/ r/\ntopic +/alarm/x out 1\n" + topicLines(command.MaxBridgeFilters-3, "out 1")
+	const parent = "topic # out 0 l/ r/\ntopic l out 1\n"
+	for text, want := range map[string]struct{ drops, remark bool }{
+		full:                                {false, true},
+		parent:                              {false, true},
+		parent + "queue_qos0_messages true": {false, false},
+		parent + "cleansession true":        {true, false},
+	} {
+		written, err := translate(t, bridge+text)
+		kit.Must(t, err)
+		drops := strings.Contains(written, "queue-qos0 = false")
+		remark := strings.Contains(written, ":5: topic: a line with a prefix")
+		if drops != want.drops || remark != want.remark || strings.Contains(written, "-part2") {
+			t.Errorf("want %+v:\n%s", want, written)
+		}
+	}
+}
+
+func TestSwitchesThatBridgesTakeOverAreReportedSo(t *testing.T) {
+	for _, name := range []string{"queue_qos0_messages", "upgrade_outgoing_qos"} {
+		for rest, want := range map[string]string{"": "no counterpart", bridge: "applies to bridges only"} {
+			written, err := translate(t, name+" true\n"+rest)
+			if err != nil || !strings.Contains(written, name+": "+want) || strings.Count(written, name) != 1 {
+				t.Errorf("want %q, got %v:\n%s", want, err, written)
+			}
+		}
 	}
 }
 

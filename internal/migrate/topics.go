@@ -25,8 +25,9 @@ type rule struct {
 	localPrefix, remotePrefix string
 }
 
-// takeRules returns the rules of a connection, in the order in which FoxMQ must try them.
-func (t *translation) takeRules(s *section, connection option) (rules []rule) {
+// takeRules returns the rules of a connection, in the order in which FoxMQ must try them. Weakened
+// has the lines at QoS 1 of which these rules send some messages at QoS 0.
+func (t *translation) takeRules(s *section, connection option) (rules []rule, weakened []option) {
 	for _, line := range *s {
 		if line.name == "topic" {
 			rules = append(rules, t.parseTopic(line)...)
@@ -35,9 +36,7 @@ func (t *translation) takeRules(s *section, connection option) (rules []rule) {
 	t.want(s.take("topic").value != "", connection, "want at least one topic")
 
 	slices.SortStableFunc(rules, func(a, b rule) int { return b.priority - a.priority })
-	if len(rules) <= maxRules {
-		rules = keepHighestQoS(rules)
-	}
+	rules, weakened = keepHighestQoS(rules)
 
 	clearsRetain := s.take("bridge_outgoing_retain").value == "false"
 	upgrades := t.isGloballyOn("upgrade_outgoing_qos")
@@ -50,13 +49,37 @@ func (t *translation) takeRules(s *section, connection option) (rules []rule) {
 			r.keys["qos"] = r.qos
 		}
 	}
-	return rules
+	return rules, weakened
 }
 
 // keepHighestQoS keeps an outgoing rule at QoS 0 from hiding a later one at QoS 1, whose messages an
 // outage would then lose. Mosquitto queues them, and still names them by the earlier line. So the
-// topics that both match get a rule with that name and QoS 1.
-func keepHighestQoS(rules []rule) []rule {
+// topics that both match get a rule with that name and QoS 1. It also returns the lines for which
+// that is not possible.
+func keepHighestQoS(rules []rule) (all []rule, weakened []option) {
+	if len(rules) > maxRules {
+		return rules, nil // divide refuses them
+	}
+
+	// A further rule must not cost a connection its single bridge. If there are several anyway, it
+	// needs room only beside the rules that it overlaps.
+	groups := [][]rule{rules}
+	if !fitOneBridge(rules) {
+		groups = groupOverlapping(rules)
+	}
+
+	room := maxRules - len(rules)
+	for _, group := range groups {
+		raised, rest := raiseOverlaps(group, len(group)+room)
+		room -= len(raised) - len(group)
+		all = append(all, raised...)
+		weakened = append(weakened, rest...)
+	}
+	return all, weakened
+}
+
+// raiseOverlaps is keepHighestQoS for rules that share a bridge, and may grow to the given number.
+func raiseOverlaps(rules []rule, most int) (_ []rule, weakened []option) {
 	for i := 0; i < len(rules); i++ {
 		for j := i + 1; j < len(rules) && rules[i].direction == "out" && rules[i].qos == 0; j++ {
 			weak, strong := rules[i], rules[j]
@@ -64,7 +87,8 @@ func keepHighestQoS(rules []rule) []rule {
 				continue
 			}
 			pattern, hasPrefix := strings.CutPrefix(commonFilter(weak.local, strong.local), weak.localPrefix)
-			if !hasPrefix {
+			if !hasPrefix { // a/# also matches a, which no pattern after the prefix a/ names
+				weakened = append(weakened, strong.line)
 				continue
 			}
 
@@ -75,14 +99,16 @@ func keepHighestQoS(rules []rule) []rule {
 			case both.local == strong.local:
 				rules = slices.Insert(slices.Delete(rules, j, j+1), i, both)
 				i++
-			case fitOneBridge(append(slices.Clip(rules), both)):
+			case len(rules) < most && fitOneBridge(append(slices.Clip(rules), both)):
 				rules = slices.Insert(rules, i, both)
 				i++
 				j++
+			default:
+				weakened = append(weakened, strong.line)
 			}
 		}
 	}
-	return rules
+	return rules, weakened
 }
 
 // commonFilter returns the filter for the topics that two overlapping filters both match.
