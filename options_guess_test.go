@@ -32,7 +32,9 @@ func TestGuessedKeysGetTheRightPointer(t *testing.T) {
 		"standard error":          "log-file log_dest",
 		"did you mean log?":       "log-format",
 		"mqtt-addr has":           "port host bind bind_address listen listener mqtt-port address",
-		"[[listener]]":            "listener",
+		"[[listener]]":            "listener per_listener_settings",
+		"the key listeners":       "per_listener_settings",
+		"the key queue-qos0":      "queue_qos0_messages queue-qos0",
 		"tls-cert-file and":       "cert certfile cert-file",
 		"tls-client-ca-file":      "cafile ca-file",
 		"mqtts turns on":          "tls ssl",
@@ -71,6 +73,10 @@ func TestGuessedValuesAndSyntaxGetTheRightPointer(t *testing.T) {
 		"[mqtt]\nport = 1883":           "mqtt-addr has",
 		"quic = true\nlistener 1883\n":  "write KEY = VALUE; mqtt-addr has",
 		"allow_anonymous true\r\n":      "write KEY = VALUE; did you mean allow-anonymous-login?",
+		"max_connections 100":           "write KEY = VALUE; did you mean max-connections?",
+		"queue_qos0_messages true":      "the key queue-qos0",
+		`mqtt-addr = ["a:1", "b:2"]`:    "[[listener]]",
+		`websockets-addr = ["a:1"]`:     "[[listener]]",
 		"[[bridge]]\nname = 'upstream'": "bridges.toml",
 	} {
 		if got := hintFor(t, text); !strings.Contains(got, want) {

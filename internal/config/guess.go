@@ -22,13 +22,21 @@ func asKey(name string) string { return name }
 // nothing fits. What people mean by a name comes before its similarity to a setting: log-level is
 // no typo for hold-level.
 func OnUnknown(err error, typed string, names []string, spell Spelling) error {
-	if advice := adviceFor(typed); advice != "" {
-		return hint.With(err, "%s", spellAll(advice, spell))
-	}
-	if meant := mistyped(typed, names); meant != "" {
-		return hint.With(err, "did you mean %s?", spell(meant))
+	if pointer := pointerFor(typed, names, spell); pointer != "" {
+		return hint.With(err, "%s", pointer)
 	}
 	return err
+}
+
+// pointerFor returns the hint of OnUnknown, or "".
+func pointerFor(typed string, names []string, spell Spelling) string {
+	if advice := adviceFor(typed); advice != "" {
+		return spellAll(advice, spell)
+	}
+	if meant := mistyped(typed, names); meant != "" {
+		return "did you mean " + spell(meant) + "?"
+	}
+	return ""
 }
 
 // adviceFor returns the advice of the first of guesses that has the name, or "".
@@ -115,11 +123,11 @@ func onValue(err error, name, value string) error {
 }
 
 // mosquittoLine matches an option of mosquitto.conf, which has no = between name and value.
-var mosquittoLine = regexp.MustCompile(`^\s*([a-z_]+)[ \t]+[^=\s][^=]*$`)
+var mosquittoLine = regexp.MustCompile(`^\s*([a-z][a-z\d_]*)[ \t]+[^=\s][^=]*$`)
 
 // onSyntax adds a hint to an error in the text of a settings file, if its line is in Mosquitto's
 // syntax.
-func onSyntax(err error, text []byte) error {
+func onSyntax(err error, text []byte, names []string) error {
 	at, ok := errors.AsType[*tomlfile.Error](err)
 	lines := strings.Split(string(text), "\n")
 	if !ok || at.Line < 1 || at.Line > len(lines) {
@@ -127,8 +135,11 @@ func onSyntax(err error, text []byte) error {
 	}
 
 	option := mosquittoLine.FindStringSubmatch(lines[at.Line-1])
-	if option == nil || adviceFor(option[1]) == "" {
+	if option == nil {
 		return err
 	}
-	return hint.With(err, "write KEY = VALUE; %s", spellAll(adviceFor(option[1]), asKey))
+	if pointer := pointerFor(option[1], names, asKey); pointer != "" {
+		return hint.With(err, "write KEY = VALUE; %s", pointer)
+	}
+	return err
 }

@@ -35,6 +35,11 @@ var guesses = []guess{
 	},
 
 	// Listeners.
+	{
+		"per_listener_settings",
+		"each table [[listener]] in " + SettingsFile + " has its own settings, and the key listeners limits " +
+			"an access rule in " + UsersFile + " to some of them" + orImport,
+	},
 	{"listener_allow_anonymous", "an access rule in " + UsersFile + " can trust the clients of one listener" + orImport},
 	{
 		"listen* port ports p host hostname bind bind_addr* bind_host bind_ip bind_port bind_interface " +
@@ -165,13 +170,17 @@ var guesses = []guess{
 			"restart_timeout threshold",
 		"foxmq bridge apply sets up the bridges of bridges.toml" + orImport,
 	},
+	{
+		"queue_qos0*",
+		"an offline client keeps no messages at QoS 0; for a bridge, bridges.toml has the key queue-qos0" + orImport,
+	},
 
 	// The rest of Mosquitto's options, of which some resemble a setting that does something else.
 	{
 		"accept_protocol_versions allow_duplicate_messages allow_zero_length_clientid auto_id_prefix " +
 			"check_retain_source ciphers* dhparamfile disable_client_cert_date_checks enable_control_api http_dir " +
-			"idle_timeout max_inflight_bytes max_qos maximum_qos mount_point packet_buffer_size per_listener_settings " +
-			"proxy_protocol_v2_require_tls psk_* queue_qos0_messages retain_available retain_expiry_interval " +
+			"idle_timeout max_inflight_bytes max_qos maximum_qos mount_point packet_buffer_size " +
+			"proxy_protocol_v2_require_tls psk_* retain_available retain_expiry_interval " +
 			"retry_interval set_tcp_nodelay tls_engine* tls_keyform tls_version upgrade_outgoing_qos " +
 			"use_username_as_clientid websockets_headers_size",
 		"FoxMQ has no setting for this option of Mosquitto" + orImport,

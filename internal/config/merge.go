@@ -92,7 +92,7 @@ func MergeText(flags *pflag.FlagSet, path string, data []byte) error {
 func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 	var settings map[string]any
 	if err := tomlfile.Decode(path, data, &settings); err != nil {
-		return onSyntax(err, data)
+		return onSyntax(err, data, names(flags))
 	}
 	lines := tomlfile.Lines(data)
 	delete(settings, SourcesKey)
@@ -119,6 +119,9 @@ func mergeSetting(flags *pflag.FlagSet, path, key string, v any) error {
 	case string, bool, int64:
 	default:
 		err := fmt.Errorf("%s: want a string, a number or a boolean", key)
+		if _, isArray := v.([]any); isArray && strings.HasSuffix(key, "-addr") {
+			return hint.With(err, "give one address; each further listener for clients is a table [[listener]]")
+		}
 		return OnUnknown(err, key, nil, asKey) // a table such as [log] is a guess, too
 	}
 	if f.Changed {
