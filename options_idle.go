@@ -164,18 +164,19 @@ func (o *Options) idleClusterLimits(id *identity.Identity, asked limit.Values) (
 		fmt.Sprintf("max-connections cannot be reached, since the cluster's limit connections is %d", connections),
 		"raise connections in [limits] on all members, or lower max-connections")
 
-	// Mosquitto has one limit for connected and offline clients, under these names. Whoever has changed
-	// the cluster's limit knows the difference.
-	onlyConnected := func(name string, isRaised bool, offline limit.Limit, kept string) {
-		isDefault := asked[offline] == 0 || asked[offline] == limit.Defaults.Get(offline)
-		f.addIf(isRaised && isDefault,
-			fmt.Sprintf("%s is only for connected clients; an offline client still keeps %s", name, kept),
-			fmt.Sprintf("raise %v in [limits] of %s too, on all members", offline, config.SettingsFile))
+	// Mosquitto has one limit for connected and offline clients, under these names.
+	onlyConnected := func(name string, value, usual int, offline limit.Limit, format func(int64) string) {
+		kept := cmp.Or(asked[offline], limit.Defaults.Get(offline))
+		possible := min(int64(value), offline.Info().Ceiling)
+		f.addIf(value != usual && possible > kept,
+			fmt.Sprintf("%s is only for connected clients; an offline client still keeps %s", name, format(kept)),
+			fmt.Sprintf("raise %v in [limits] of %s to %s, on all members",
+				offline, config.SettingsFile, format(possible)))
 	}
-	onlyConnected("max-queued-messages", o.MaxQueuedMessages > usual.MaxQueuedMessages,
-		limit.SessionWaiting, strconv.Itoa(limit.Defaults.Queue))
-	onlyConnected("max-queued-bytes", o.MaxQueuedBytes > usual.MaxQueuedBytes,
-		limit.SessionWaitingBytes, config.FormatSize(limit.Defaults.QueueBytes))
+	onlyConnected("max-queued-messages", o.MaxQueuedMessages, usual.MaxQueuedMessages,
+		limit.SessionWaiting, func(count int64) string { return strconv.FormatInt(count, 10) })
+	onlyConnected("max-queued-bytes", o.MaxQueuedBytes, usual.MaxQueuedBytes,
+		limit.SessionWaitingBytes, config.FormatSize)
 
 	return append(f, capacity.Unreachable(asked)...)
 }
