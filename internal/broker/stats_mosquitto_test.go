@@ -156,9 +156,13 @@ func TestMosquittosStatisticsShowASlowClient(t *testing.T) {
 
 		got := k.statistics()
 		dropped := strconv.FormatUint(k.broker.Stats().QueueDropped, 10)
-		if got["packet/out/count"] != "100" || got["packet/out/bytes"] == "0" ||
-			got["publish/messages/dropped"] != dropped || got["load/publish/dropped/1min"] == "0.00" {
+		if got["packet/out/count"] != "100" || got["publish/messages/dropped"] != dropped {
 			k.t.Errorf("%s were dropped: %q", dropped, got)
+		}
+		for _, name := range []string{"packet/out/bytes", "publish/messages/dropped", "load/publish/dropped/1min"} {
+			if value, err := strconv.ParseFloat(got[name], 64); err != nil || value <= 0 {
+				k.t.Errorf("%s is %q", name, got[name])
+			}
 		}
 	})
 }
