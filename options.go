@@ -442,8 +442,8 @@ func (o *Options) checkConsistency() error {
 		return errors.New("node-timeout is less than 1s and not 0")
 	case o.QuorumTimeout > 0 && o.QuorumTimeout < time.Second:
 		return errors.New("quorum-timeout is less than 1s and not 0")
-	case (o.TLSCertFile == "") != (o.tlsKeyFile() == ""):
-		return errors.New("tls-cert-file and tls-key-file go together")
+	case o.TLSKeyFile != "" && o.TLSCertFile == "":
+		return errors.New("tls-key-file needs tls-cert-file")
 	case (o.AdminTLSCertFile == "") != (o.AdminTLSKeyFile == ""):
 		return errors.New("admin-tls-cert-file and admin-tls-key-file go together")
 	case o.TLSUsernameFromCert && o.TLSClientCAFile == "":

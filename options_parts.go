@@ -178,7 +178,7 @@ func (o *Options) listenerConfig(log *zap.Logger) listener.Config {
 		ConnectTimeout:       o.ConnectTimeout,
 		MaxKeepAlive:         o.MaxKeepAlive,
 		TLSCertFile:          o.TLSCertFile,
-		TLSKeyFile:           o.tlsKeyFile(),
+		TLSKeyFile:           o.TLSKeyFile,
 		ServerName:           o.ServerName,
 		SecretKey:            o.SecretKey,
 		TLSClientCAFile:      o.TLSClientCAFile,
@@ -200,12 +200,4 @@ func (o *Options) statusLimits() status.Limits {
 		MaxPendingBytes:     o.MaxPendingBytes,
 		MaxQueuedBytesTotal: o.MaxQueuedBytesTotal,
 	}
-}
-
-// tlsKeyFile returns the file with the key of TLSCertFile, which may certify the node's own key.
-func (o *Options) tlsKeyFile() string {
-	if o.TLSCertFile != "" && o.TLSKeyFile == "" {
-		return o.SecretKeyFile
-	}
-	return o.TLSKeyFile
 }

@@ -233,7 +233,7 @@ func TestErrorsNameTheirSource(t *testing.T) {
 			source{args: []string{"--max-queued-bytes-total=1KiB"}},
 			"max-queued-bytes-total is less than max-packet-size plus 320 bytes",
 		},
-		{source{args: []string{"--tls-cert-file=f"}}, "tls-cert-file and tls-key-file go together"},
+		{source{args: []string{"--tls-key-file=f"}}, "tls-key-file needs tls-cert-file"},
 		{source{args: []string{"--tls-client-crl-file=f"}}, "tls-client-crl-file needs tls-client-ca-file"},
 		{source{args: []string{"--tls-username-from-cert"}}, "tls-username-from-cert needs tls-client-ca-file"},
 		{source{args: []string{"--trusted-proxies=::1,10.0.0.0/33"}}, `"10.0.0.0/33" is not a network`},

@@ -3,6 +3,7 @@ package listener
 import (
 	"cmp"
 	"context"
+	"crypto/ecdsa"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ type CertificateConfig struct {
 	ChainFile string        // PEM with intermediate certificates that Pairs lack; "": none
 	Generated *Generated    // used if there are no Pairs
 	Shared    *Certificates // shows its certificate if there is neither
+
+	NodeKey *ecdsa.PrivateKey // the key of a Pair without KeyFile
 
 	// PEM with the authorities for clients' certificates; "": clients are not asked for one.
 	AuthoritiesFile string
@@ -218,9 +221,14 @@ func (c *Certificates) useLists(config *tls.Config, revoked tlsutil.Revoked) {
 }
 
 // readPair reads a certificate with its intermediates, and its key.
-func (c *Certificates) readPair(names Pair) (*tls.Certificate, error) {
+func (c *Certificates) readPair(names Pair) (pair *tls.Certificate, err error) {
+	const keySetting = "--tls-key-file"
 	warn := files.WarnIn(c.config.Log)
-	pair, err := tlsutil.ReadPair(names.CertFile, names.KeyFile, "--tls-key-file", warn)
+	if names.KeyFile == "" {
+		pair, err = tlsutil.ReadForNodeKey(names.CertFile, c.config.NodeKey, keySetting, warn)
+	} else {
+		pair, err = tlsutil.ReadPair(names.CertFile, names.KeyFile, keySetting, warn)
+	}
 	if err != nil {
 		return nil, err
 	}

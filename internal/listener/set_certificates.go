@@ -82,6 +82,7 @@ func (c *Config) adminShares() bool {
 // certificates returns the files of the node's settings.
 func (c *Config) certificates() CertificateConfig {
 	config := CertificateConfig{
+		NodeKey:         c.Key,
 		AuthoritiesFile: c.TLSClientCAFile,
 		RevocationsFile: c.TLSClientCRLFile,
 		RequireLists:    c.TLSRequireCRL,

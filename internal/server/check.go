@@ -49,8 +49,19 @@ func Check(ctx context.Context, c Config) error {
 	c.Settings.Check(c.facts(ctx, i.id, asked))
 
 	_, tokenErr := c.adminToken()
-	certErr := listener.CheckCertificates(c.Listeners)
-	return errors.Join(dirErr, sourcesErr, limitsErr, tokenErr, certErr, c.checkAddresses())
+	return errors.Join(dirErr, sourcesErr, limitsErr, tokenErr, i.checkCertificates(), c.checkAddresses())
+}
+
+// checkCertificates reads the listeners' certificates, of which the node's may be for its own key.
+func (i *Instance) checkCertificates() error {
+	c := i.config.Listeners
+	switch {
+	case i.id != nil:
+		c.Key = i.id.Key
+	case i.config.Dir != "" && c.TLSKeyFile == "":
+		c.TLSCertFile = "" // checkDir has said why the node's key is unknown
+	}
+	return listener.CheckCertificates(c)
 }
 
 func (c *Config) warnOfKeyFile(id *identity.Identity) {

@@ -1,12 +1,15 @@
 package identity
 
 import (
+	"crypto/x509"
+	"encoding/hex"
 	"encoding/pem"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -160,5 +163,30 @@ func TestACertificateMayBeOfTheNodesKey(t *testing.T) {
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	kit.Must(t, os.WriteFile(m.path("key_0.crt"), text, 0o600))
 
-	s.runDemo("--mqtts", "--mqtts-addr", "127.0.0.1:0", "--tls-cert-file", m.path("key_0.crt"))
+	flags := []string{"--mqtts", "--mqtts-addr", "127.0.0.1:0", "--tls-cert-file", m.path("key_0.crt")}
+	m.start(flags...) // it finds its key
+	m.WaitReady()
+	s.stop()
+
+	check := func(more ...string) (string, error) {
+		args := slices.Concat([]string{"check", m.dir}, flags, more)
+		out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput()
+		return string(out), err
+	}
+	secret, err := x509.MarshalECPrivateKey(key)
+	kit.Must(t, err)
+	for _, source := range [][]string{nil, {"-f", m.path("key_0.pem")}, {"-k", hex.EncodeToString(secret)}} {
+		if out, err := check(source...); err != nil {
+			t.Errorf("with %q: %s", source, out)
+		}
+	}
+
+	if out, _ := check("-f", m.path("missing.pem")); strings.Count(out, "error:") != 1 {
+		t.Errorf("without the node's key: %s", out)
+	}
+	remove(t, m.path("data"))
+	s.makeBook()
+	if out, _ := check(); strings.Count(out, "error:") != 1 || !strings.Contains(out, "--tls-key-file names the key") {
+		t.Errorf("with another key: %s", out)
+	}
 }
