@@ -103,10 +103,11 @@ var unreachable = map[string]string{
 	"max-topic-levels":            "--max-topic-levels 50 --max-topic-length 20",
 	"max-subscriptions":           "--max-subscriptions 5000000",
 	"max-publish-rate":            "--max-publish-rate 1000 --max-publish-bytes 100",
-	"max-queued-messages":         "--max-queued-messages 600000 --limits session_waiting=600000,session_waiting_bytes=256MiB",
 	"max-queued-bytes":            "--max-queued-bytes 30MiB --max-queued-bytes-total 20MiB",
 	"keep-stream":                 "--keep-stream 7d,2GiB --max-disk 1GiB",
 	"sync-interval":               "--sync-interval 200ms --linger 500ms",
+
+	"max-queued-messages": "--max-queued-messages 600000 --limits session_waiting=600000,session_waiting_bytes=256MiB",
 }
 
 // independent has the numbers, sizes and times that no other setting makes unreachable, or only in
@@ -350,15 +351,15 @@ func TestARaisedQueueLimitNamesThatOfOfflineClients(t *testing.T) {
 	for args, want := range map[string]string{
 		"--max-queued-messages 200000": "an offline client still keeps 65536; raise session_waiting in [limits]",
 		"--max-queued-bytes 128MiB":    "an offline client still keeps 32MiB; raise session_waiting_bytes in [limits]",
+		"--max-queued-bytes 60MiB":     "keeps 32MiB; raise session_waiting_bytes in [limits] of foxmq.toml to 60MiB",
 
 		"--max-queued-messages 200000 --limits session_waiting_bytes=64MiB": "raise session_waiting in",
-		"--max-queued-bytes 60MiB":                                        "keeps 32MiB; raise session_waiting_bytes in [limits] of foxmq.toml to 60MiB",
-		"--max-queued-messages 200000 --limits session_waiting=1000":      "still keeps 1000;",
-		"--max-queued-messages 200000 --limits session_waiting=70000":     "still keeps 70000;",
-		"--limits session_waiting=1000":                                   "",
-		"--max-queued-messages 70000 --limits session_waiting=70000":      "",
-		"--max-queued-bytes 128MiB --limits session_waiting_bytes=128MiB": "",
-		"--max-queued-messages 1000 --max-queued-bytes 16MiB":             "",
+		"--max-queued-messages 200000 --limits session_waiting=1000":        "still keeps 1000;",
+		"--max-queued-messages 200000 --limits session_waiting=70000":       "still keeps 70000;",
+		"--limits session_waiting=1000":                                     "",
+		"--max-queued-messages 70000 --limits session_waiting=70000":        "",
+		"--max-queued-bytes 128MiB --limits session_waiting_bytes=128MiB":   "",
+		"--max-queued-messages 1000 --max-queued-bytes 16MiB":               "",
 	} {
 		idleCase{args: args}.expect(t, want)
 	}

@@ -74,8 +74,8 @@ func (id *Identity) offerFreshStart(refusal error, found []finding, present *add
 		hint.Of(refusal), removeCommand(slices.Compact(paths)))
 }
 
-// mayBeOfEarlierDemo reports whether the refusal of a directory is what a demo gets when its book is made
-// anew. Unknown data, or a book with some of the old keys, rather calls for a repair.
+// mayBeOfEarlierDemo reports whether the refusal of a directory is what a demo gets when its book
+// is made anew. Unknown data, or a book with some of the old keys, calls for a repair.
 func (f *finding) mayBeOfEarlierDemo(present *addressbook.Book) bool {
 	if f.alone { // a broker that is to join other machines has the only copy of its data
 		return present.Later == nil && isOnOneHost(present)
