@@ -137,7 +137,7 @@ type Options struct {
 	ServerName string `flag:"server-name" group:"TLS" is:"name" default:"foxmq.local" needs:"mqtts,secure-websockets,quic,admin-tls" unless:"tls-cert-file" help:"host name in the generated certificate"`
 
 	// A PEM file with the authorities whose client certificates are accepted. Default: clients are
-	// not asked for a certificate. WebSocket clients are never asked.
+	// not asked for a certificate. Clients of secure-websockets are never asked.
 	TLSClientCAFile string `flag:"tls-client-ca-file" group:"TLS" is:"file" like:"clients.pem" needs:"mqtts,quic" help:"PEM file with the authorities whose client certificates are accepted; not used for WebSocket clients"`
 
 	// A file with revocation lists (CRL) of these authorities: any number in PEM form, or one in

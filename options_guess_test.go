@@ -28,7 +28,8 @@ func hintFor(t *testing.T, text string) string {
 
 func TestGuessedKeysGetTheRightPointer(t *testing.T) {
 	for want, keys := range map[string]string{
-		"FOXMQ_LOG=debug":         "log-level log_level loglevel logLevel LOG-LEVEL level verbose debug log_type logger",
+		"FOXMQ_LOG=debug": "log-level log_level loglevel logLevel LOG-LEVEL level " +
+			"verbose debug log_type logger",
 		"standard error":          "log-file log_dest",
 		"did you mean log?":       "log-format",
 		"mqtt-addr has":           "port host bind bind_address listen listener mqtt-port address",

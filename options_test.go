@@ -374,7 +374,8 @@ func selectorsRead(files []*ast.File) (read []*ast.SelectorExpr) {
 // passed on to nothing, or only to a field that nothing reads.
 func TestEveryOptionIsUsed(t *testing.T) {
 	// New takes the hooks, and the daemon the format of the log.
-	files := parseSources(t, "options_parts.go", "options_listeners.go", "server.go", "cmd/foxmq/internal/nodecmd/run.go")
+	files := parseSources(t,
+		"options_parts.go", "options_listeners.go", "server.go", "cmd/foxmq/internal/nodecmd/run.go")
 	used := map[string]bool{}
 	for _, s := range selectorsRead(files) {
 		if types.ExprString(s.X) == "o" {

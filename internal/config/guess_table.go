@@ -40,7 +40,7 @@ var guesses = []guess{
 		"each table [[listener]] in " + SettingsFile + " has its own settings, and the key listeners limits " +
 			"an access rule in " + UsersFile + " to some of them" + orImport,
 	},
-	{"listener_allow_anonymous", "an access rule in " + UsersFile + " can trust the clients of one listener" + orImport},
+	{"listener_allow_anonymous", "an access rule in " + UsersFile + " can trust one listener's clients" + orImport},
 	{
 		"listen* port ports p host hostname bind bind_addr* bind_host bind_ip bind_port bind_interface " +
 			"interface ip addr address mqtt mqtt_port mqtt_host mqtt_bind mqtt_listen* tcp tcp_port tcp_addr* " +
@@ -98,7 +98,8 @@ var guesses = []guess{
 	},
 	{
 		"password_file passwords_file passwd passwd_file pwfile acl_file",
-		`a table [[source]] with type = "mosquitto" in ` + SettingsFile + " takes password-file and acl-file" + orImport,
+		`a table [[source]] with type = "mosquitto" in ` + SettingsFile +
+			" takes password-file and acl-file" + orImport,
 	},
 	{
 		"auth_plugin* auth_opt* plugin* global_plugin",

@@ -109,7 +109,7 @@ func (s *Spec) validateTLS() error {
 	case s.TLSChainFile != "" && len(s.TLSCertFiles) == 0:
 		return errors.New("tls-chain-file needs tls-cert-file")
 	case s.TLSUsernameFromCert && s.TLSClientCAFile == "":
-		return errors.New("tls-username-from-cert needs " + ca + "; behind a proxy that ends TLS, set username-from-proxy")
+		return errors.New("tls-username-from-cert needs " + ca + "; behind a proxy, set username-from-proxy")
 	case s.TLSRequireClientCert && s.TLSClientCAFile == "":
 		return errors.New("tls-require-client-cert needs " + ca)
 	case s.TLSClientCRLFile != "" && s.TLSClientCAFile == "":

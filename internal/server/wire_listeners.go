@@ -30,7 +30,8 @@ func (s *Server) pinPorts(i *Instance) {
 func (i *Instance) warnOfListeners() {
 	named, open := i.sources.Listeners()
 	i.warnOfUnknownListeners("a user source", named)
-	i.warnOfPublicListeners(open, "a user source allows everything to everybody who reaches a listener from another machine",
+	i.warnOfPublicListeners(open,
+		"a user source allows everything to everybody who reaches a listener from another machine",
 		"bind it to 127.0.0.1, or give the source a password-file or an acl-file")
 	if i.users == nil {
 		return

@@ -71,7 +71,8 @@ func TestTheFirstAccessRuleDecides(t *testing.T) {
 		{"j\u00fcrgen", "c", "", true, false},
 	} {
 		from, _ := netip.ParseAddr(c.from) // zero for ""
-		if denied, trusted := s.Access(c.user, c.client, Origin{Address: from}); denied != c.denied || trusted != c.trusted {
+		denied, trusted := s.Access(c.user, c.client, Origin{Address: from})
+		if denied != c.denied || trusted != c.trusted {
 			t.Errorf("%+v: denied %v, trusted %v", c, denied, trusted)
 		}
 	}

@@ -57,7 +57,7 @@ func settingGroups(t *testing.T) (groups []settingGroup) {
 	}
 	for node := range ast.Preorder(file) {
 		f, ok := node.(*ast.Field)
-		if !ok || f.Tag == nil {
+		if !ok || f.Tag == nil || !strings.Contains(f.Tag.Value, `flag:"`) {
 			continue
 		}
 		if f.Doc != nil {

@@ -333,8 +333,8 @@ func TestIntermediatesOfCAFileAreSent(t *testing.T) {
 			kit.Must(t, os.WriteFile(s.dir+"/fullchain.pem", full, 0o600))
 
 			const publish = "mosquitto_pub -h 127.0.0.1 -p P1 --cafile root.pem -q 1 -t a -n"
-			stop := s.mosquitto("m.conf",
-				"allow_anonymous true\nlistener P1 127.0.0.1\ncafile chain.pem\nkeyfile privkey.pem\ncertfile "+cert, "P1")
+			stop := s.mosquitto("m.conf", "allow_anonymous true\nlistener P1 127.0.0.1\n"+
+				"cafile chain.pem\nkeyfile privkey.pem\ncertfile "+cert, "P1")
 			s.run(publish, 0)
 			stop()
 

@@ -49,7 +49,7 @@ func (p *Parts) permits(ctx context.Context, q *users.Question) (a admin.Answer,
 		switch {
 		case !errors.Is(err, sources.ErrUnknown):
 			return p.withinRemovedUser(q, a, p.Logins.Cluster.Knows(q.User) || p.Logins.Sources.MayProve(q.User)), err
-		case q.User == "" && !p.Logins.AllowsAnonymous():
+		case q.User == "" && !p.Logins.AllowsAnonymous() && !p.Logins.Local.TrustsName(""):
 			return admin.Answer{Why: "anonymous clients cannot log in"}, nil
 		case q.User != "" && !p.Logins.CertifiesUsers() && !p.Logins.Local.Trusts():
 			return admin.Answer{Why: "there is no such user"}, nil
