@@ -201,8 +201,9 @@ func (c *Coordinator) Run(ctx context.Context) error {
 func (c *Coordinator) Wake() { c.news.Raise() }
 
 // updateReport updates this node's recovery report and returns it, signed. The result concerned is
-// true if any member may need recovery, or a connected one has not reported yet. If the report says
-// that the node has lost events or sealed a state, that is written to disk first.
+// true if any member may need recovery, a connected one has not reported yet, or the cluster is not
+// founded. If the report says that the node has lost events or sealed a state, that is written to disk
+// first.
 func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport, concerned bool, err error) {
 	me := c.self(ctx)
 	c.mu.Lock()
@@ -239,7 +240,9 @@ func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport,
 		c.cfg.Node.Wake()
 	}
 	c.logReason()
-	return s, c.rules.Concerned(now), nil
+
+	// MayFound needs valid reports for as long as the founders wait for each other.
+	return s, me.Founding || c.rules.Concerned(now), nil
 }
 
 // sign signs a report. An unchanged one keeps its signature, or an idle node would make one at each
