@@ -142,6 +142,7 @@ func New(config Config) (*Broker, error) {
 		unconfirmed: map[*client]fair.Key{},
 		keptKeys:    map[fair.Key]int{},
 
+		unreplayed:     map[*request]bool{},
 		earlySessions:  map[*client]*earlySession{},
 		passedRetained: map[string]*trackedPublish{},
 	}

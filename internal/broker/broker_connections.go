@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
@@ -35,7 +36,8 @@ type unorderedConns struct {
 	key   fair.Key // of the latest one
 	count int
 
-	cleans bool // one of them has Clean Start
+	cleans  bool // one of them has Clean Start
+	hasWill bool // one of them has a will
 }
 
 // enter adds a new connection to the table. If the broker is stopping or full, it returns that cause.
@@ -151,8 +153,8 @@ func (t *connTable) isNewest(c *client) bool {
 
 // adoptConnectKey gives a client that is not admitted yet the stream key of its CONNECT. The stream
 // keeps only commands with one key in order, and one that passed the CONNECT would have no effect.
-// It reports whether this CONNECT, or an earlier one that still waits, has Clean Start.
-func (t *connTable) adoptConnectKey(c *client, clean bool) (cleans bool) {
+// It returns the client id's earlier connections whose CONNECT still waits.
+func (t *connTable) adoptConnectKey(c *client, cmd *command.Connect) (earlier unorderedConns) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -161,12 +163,15 @@ func (t *connTable) adoptConnectKey(c *client, clean bool) (cleans bool) {
 		c.streamKey = key
 	}
 
+	earlier = t.unordered[c.id]
 	if a := c.handshake.undecided.Load(); a != nil && !a.keyAdopted {
 		a.keyAdopted = true
-		earlier := t.unordered[c.id]
-		t.unordered[c.id] = unorderedConns{c.streamKey, earlier.count + 1, earlier.cleans || clean}
+		t.unordered[c.id] = unorderedConns{
+			key: c.streamKey, count: earlier.count + 1,
+			cleans: earlier.cleans || cmd.Clean, hasWill: earlier.hasWill || cmd.Will != nil,
+		}
 	}
-	return t.unordered[c.id].cleans
+	return earlier
 }
 
 // releaseConnectKey ends the effect of adoptConnectKey on the client's later connections.

@@ -57,6 +57,9 @@ type handshake struct {
 
 	secondary bool // CONNECT has mqtt.SecondaryProperty
 
+	// The client was admitted before its CONNECT was ordered, and an earlier connection had a will then.
+	followsWill bool
+
 	password logging.Fingerprint // finds the password in topics; constant after handshake.check
 }
 

@@ -257,14 +257,17 @@ func (b *Broker) admitWith(m *replica.Machine, c *client, cmd *command.Connect, 
 		return
 	}
 
-	wasCleaned := b.conns.adoptConnectKey(c, cmd.Clean)
+	earlier := b.conns.adoptConnectKey(c, cmd)
+	stored, _ := m.ViewSession(c.id)
+	c.handshake.followsWill = earlier.hasWill || stored.Will != nil
+
 	switch {
 	case gone:
 		b.admitGone(c)
 	case old != nil && old.number > c.number:
 		c.refuse(errOutdated)
 	case c.expiry > 0 || !cmd.Clean:
-		b.admitSessionEarly(c, !cmd.Clean && !wasCleaned && m.Stored(c.id))
+		b.admitSessionEarly(c, !cmd.Clean && !earlier.cleans && m.Stored(c.id))
 	default:
 		b.admit(c, nil)
 	}

@@ -84,6 +84,8 @@ type dispatcher struct {
 	// These are empty without Config.StallDispatchPass.
 	earlySessions  map[*client]*earlySession
 	waitingFilters topic.Trie[waitingFilter, subscription]
+	unreplayed     map[*request]bool          // the SUBSCRIBEs that wait, and have no earlyReplay
+	replayed       *earlyReplay               // that of the SUBSCRIBE whose result is being dispatched
 	passedRetained map[string]*trackedPublish // by topic: the last one that was passed on, until it is ordered
 
 	// For the report of a bug: the current result, and the client that was served last for it.

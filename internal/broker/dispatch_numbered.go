@@ -25,7 +25,7 @@ func (d *dispatcher) sendTo(effect *effect.Effect, now int64) {
 	if !d.replay {
 		e.Message.applied = now
 	}
-	if !c.shouldQueue(&e, effect.Delivery.Position.Index) {
+	if !c.shouldQueueOnce(&e, effect.Delivery, d.replayed) {
 		return
 	}
 
@@ -47,6 +47,15 @@ func (d *dispatcher) deliveryEntry(c *client, delivery *effect.Delivery, now int
 	e.Number = delivery.Number
 	e.Numbered = delivery.QoS > 0
 	return e
+}
+
+// shouldQueueOnce is shouldQueue for a delivery that the client may have got early.
+func (c *client) shouldQueueOnce(e *session.Entry[outgoing], delivery *effect.Delivery, got *earlyReplay) bool {
+	if got.has(delivery) {
+		e.Withheld = e.Numbered
+		return e.Withheld
+	}
+	return c.shouldQueue(e, delivery.Position.Index)
 }
 
 // shouldQueue reports whether to queue the entry. The state machine numbers some deliveries and

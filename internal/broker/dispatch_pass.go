@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A message that is passed on (publish_pass.go) also goes to persistent sessions and shared
@@ -16,10 +18,15 @@ import (
 
 // earlySession is what a connection's session has gained that the state machine may not know yet.
 type earlySession struct {
-	resumes bool            // the CONNECT that waits to be ordered resumes the stored session
-	filters map[string]bool // of the subscriptions that wait to be ordered
+	resumes bool // the CONNECT that waits to be ordered resumes the stored session
 
-	// subscribedAt is the value of dispatcher.earlyCount when a SUBSCRIBE was last ordered.
+	requests []*request              // the SUBSCRIBEs that wait to be ordered
+	filters  map[string]*request     // their filters, each with the latest request
+	ended    map[string]*request     // the same for UNSUBSCRIBEs
+	paused   map[uint64]*earlyReplay // by index: of those whose retained messages come in batches
+
+	// subscribedAt is the value of dispatcher.earlyCount when a SUBSCRIBE without an earlyReplay was
+	// last ordered.
 	subscribedAt uint64
 }
 
@@ -31,31 +38,59 @@ type waitingFilter struct {
 
 func (d *dispatcher) earlySessionOf(c *client) *earlySession {
 	if d.earlySessions[c] == nil {
-		d.earlySessions[c] = &earlySession{filters: map[string]bool{}}
+		d.earlySessions[c] = &earlySession{
+			filters: map[string]*request{}, ended: map[string]*request{}, paused: map[uint64]*earlyReplay{},
+		}
 	}
 	return d.earlySessions[c]
 }
 
-// subscribeEarly lets a request's replicated subscriptions get the messages that are passed on before
-// they are ordered. It does so even without a stall, which this very request may reveal. SUBACK
-// waits, since it promises that the session keeps the subscriptions.
-func (r *request) subscribeEarly() error {
+// performEarly lets a request's replicated filters count for the messages that are passed on before it
+// is ordered. It does so even without a stall, which this very request may reveal. The answer
+// waits, since it promises that the session keeps the change.
+func (r *request) performEarly(filterAt func(index int) string) error {
 	c, b := r.client, r.client.broker
-	if !b.config.StallDispatchPass || len(r.pending) == 0 || r.isOrderedOnly() {
+	if !b.config.StallDispatchPass || len(r.ordered) == 0 || r.isOrderedOnly() {
 		return nil
 	}
 
 	return c.withState(func(*replica.Machine) {
-		early := b.earlySessionOf(c)
-		for _, s := range r.pending {
-			hasRoom := len(early.filters) < b.limits.Load().MaxSubscriptions
-			if hasRoom && r.mayBeginEarly(s.filter) {
-				_, plain, _ := topic.Parse(s.filter)
-				b.waitingFilters.Subscribe(plain, waitingFilter{c, s.filter}, s.subscription)
-				early.filters[s.filter] = true
-			}
+		if r.isUnsubscribe {
+			b.unsubscribeEarly(r, container.Map(r.ordered, filterAt))
+		} else {
+			b.subscribeEarly(r)
 		}
 	})
+}
+
+func (d *dispatcher) subscribeEarly(r *request) {
+	early := d.earlySessionOf(r.client)
+	early.requests = append(early.requests, r)
+	for _, s := range r.pending {
+		hasRoom := len(early.filters) < d.broker.limits.Load().MaxSubscriptions
+		if hasRoom && r.mayBeginEarly(s.filter) {
+			_, plain, _ := topic.Parse(s.filter)
+			d.waitingFilters.Subscribe(plain, waitingFilter{r.client, s.filter}, s.subscription)
+			early.filters[s.filter] = r
+		}
+	}
+
+	if d.broker.supports(level.Positions) { // see earlyReplay.has
+		d.unreplayed[r] = true
+	}
+	if d.broker.config.State.Stalled() {
+		d.deliverWaiting()
+	}
+}
+
+func (d *dispatcher) unsubscribeEarly(r *request, filters []string) {
+	early := d.earlySessionOf(r.client)
+	for _, filter := range filters {
+		early.ended[filter] = r
+		if early.filters[filter] != nil {
+			d.dropWaitingFilter(r.client, filter)
+		}
+	}
 }
 
 // mayBeginEarly leaves out the filters for which only the state machine can choose a receiver.
@@ -63,16 +98,27 @@ func (r *request) mayBeginEarly(filter string) bool {
 	return !r.joins(filter) && !r.claims(filter) && !strings.HasPrefix(filter, topic.ExclusivePrefix)
 }
 
-// subscribed leaves the request's subscriptions to the state machine.
-func (d *dispatcher) subscribed(r *request) {
+// requestOrdered is called for each chunk of a request. With the last one, it leaves the request's
+// filters to the state machine.
+func (d *dispatcher) requestOrdered(r *request) {
 	early := d.earlySessions[r.client]
-	if early == nil || r.isUnsubscribe {
+	if early == nil {
+		return
+	}
+	if !r.isUnsubscribe && r.early == nil {
+		early.subscribedAt = d.earlyCount
+	}
+	delete(d.unreplayed, r)
+	if r.unapplied > 1 {
 		return
 	}
 
-	early.subscribedAt = d.earlyCount
+	early.requests = slices.DeleteFunc(early.requests, func(other *request) bool { return other == r })
+	maps.DeleteFunc(early.ended, func(_ string, by *request) bool { return by == r })
 	for _, s := range r.pending {
-		d.dropWaitingFilter(r.client, s.filter)
+		if early.filters[s.filter] == r {
+			d.dropWaitingFilter(r.client, s.filter)
+		}
 	}
 }
 
@@ -87,6 +133,9 @@ func (d *dispatcher) forgetEarlySession(c *client) {
 	if early := d.earlySessions[c]; early != nil {
 		for filter := range early.filters {
 			d.dropWaitingFilter(c, filter)
+		}
+		for _, r := range early.requests {
+			delete(d.unreplayed, r)
 		}
 		delete(d.earlySessions, c)
 	}
@@ -116,7 +165,7 @@ func (d *dispatcher) matchSessions(name string) (groups map[string][]groupMember
 	}
 
 	d.machine.EachSubscriber(name, func(s replica.Subscriber) {
-		if c := d.holderOf(&s); c != nil {
+		if c := d.holderOf(&s); c != nil && !d.hasUnsubscribed(c, s.Filter, name) {
 			add(c, s.Filter, subscription{
 				id: s.ID, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, order: s.Order, sender: s.Sender,
 			})
@@ -149,6 +198,21 @@ func (d *dispatcher) holderOf(s *replica.Subscriber) *client {
 		return c
 	}
 	return nil
+}
+
+// hasUnsubscribed reports whether UNSUBSCRIBEs that wait have ended a client's shared subscription, or,
+// if that is "", all its other stored subscriptions that match the topic.
+func (d *dispatcher) hasUnsubscribed(c *client, shared, name string) bool {
+	early := d.earlySessions[c]
+	if early == nil || len(early.ended) == 0 {
+		return false
+	}
+	if shared != "" {
+		return early.ended[shared] != nil
+	}
+
+	remains := func(filter string) bool { return early.ended[filter] == nil && topic.Match(filter, name) }
+	return !d.machine.SubscribesWith(c.id, remains)
 }
 
 // passOn delivers a message that is not ordered to all kinds of subscriptions.

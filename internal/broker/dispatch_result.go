@@ -94,7 +94,7 @@ func (t *trackedPublish) applied(d *dispatcher, r *effect.Result) {
 	d.earlySerial = d.waiting.remove(t)
 	if t.wasPassed() {
 		d.earlySerial = math.MaxUint64 // later subscriptions must not get it either
-		defer d.forgetPassed(t)
+		defer d.forgetPassed(t, r.Index)
 	}
 	d.tracked = t
 	d.effects(r, r.Effects[own:])
@@ -154,7 +154,7 @@ func (rel *releaser) applied(d *dispatcher, r *effect.Result) {
 // one command), and sends SUBACK or UNSUBACK after the last chunk. The effects that follow the
 // Subscribed effect are the retained messages for the chunk's subscriptions.
 func (r *request) applied(d *dispatcher, result *effect.Result) {
-	d.subscribed(r)
+	d.requestOrdered(r)
 	r.lost = r.lost || r.client.closeIfLost(result)
 	if r.lost {
 		d.effects(result, result.Effects)
@@ -192,12 +192,14 @@ func (r *request) applied(d *dispatcher, result *effect.Result) {
 		}
 
 		d.replay = true
+		d.replayed = r.early
 		d.lazy = r.lazyReplay(codes, result.Index)
-		if paused || r.client.queuesWholeBatch(result.Effects[decided+1:]) {
+		if paused || r.early != nil || r.client.queuesWholeBatch(result.Effects[decided+1:]) {
 			d.lazy = nil
 		}
 		d.effects(result, result.Effects[decided+1:])
 		if paused {
+			d.keepEarlyReplay(r, result.Index)
 			r.client.outbox.push(new(pausedMark(result.Index)))
 			d.wakeLater(r.client)
 		}
@@ -222,6 +224,7 @@ func (r *request) applied(d *dispatcher, result *effect.Result) {
 	}
 
 	d.replay = false
+	d.replayed = nil
 	d.lazy = nil
 	d.skipped = false
 }

@@ -371,11 +371,11 @@ func (pub *publisher) submitChecked(p *mqtt.Publish, token effect.Token) error {
 	pub.publish.Link = pub.chain.nextLink(p.QoS)
 	c.broker.markArrival(&pub.publish)
 	pub.trackExpiry(token)
-	return pub.enterStream(token)
+	return pub.enterStream(p, token)
 }
 
 // enterStream hands the publish to the stream, or makes it wait for room.
-func (pub *publisher) enterStream(token effect.Token) error {
+func (pub *publisher) enterStream(p *mqtt.Publish, token effect.Token) error {
 	c := pub.client
 	in := &c.input
 	in.submitted = true
@@ -390,7 +390,7 @@ func (pub *publisher) enterStream(token effect.Token) error {
 		return nil
 	}
 
-	early := pub.trackEarly(&token)
+	early := pub.trackEarly(p, &token)
 	if !in.postponed {
 		if err := c.broker.config.Stream.TrySubmit(c.streamKey, &pub.publish, token); err == nil {
 			pub.keepEarly(early)

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
@@ -33,7 +34,7 @@ type trackedPublish struct {
 
 // trackEarly returns the trackedPublish for a publish that may be delivered early, and stores it
 // in t.Owner, so that it receives the result of the publish. It returns nil for other publishes.
-func (pub *publisher) trackEarly(t *effect.Token) *trackedPublish {
+func (pub *publisher) trackEarly(p *mqtt.Publish, t *effect.Token) *trackedPublish {
 	c := pub.client
 	if !c.broker.config.StallDispatchLocal {
 		return nil
@@ -44,6 +45,11 @@ func (pub *publisher) trackEarly(t *effect.Token) *trackedPublish {
 
 	f := pub.tracked(t)
 	f.early = pub.newEarlyCopy()
+	if c.broker.config.StallDispatchPass {
+		// At QoS 2, a session knows a repeat by its packet identifier, and some libraries never set DUP.
+		f.early.packetID = p.PacketID
+		f.early.resent = p.Dup || p.QoS == 2 && c.persistent && !c.handshake.clean
+	}
 	return f
 }
 
@@ -55,7 +61,7 @@ func (pub *publisher) mayBeEarly() bool {
 	}
 
 	// The will of the client's previous connection may wait to be ordered, and would be its last word.
-	mayPassWill := c.hasWillOn(m.Topic) && c.handshake.undecided.Load() != nil
+	mayPassWill := c.hasWillOn(m.Topic) && c.handshake.undecided.Load() != nil && c.handshake.followsWill
 	return !c.broker.config.StallDispatchPass || !mayPassWill
 }
 
@@ -110,7 +116,8 @@ func (pub *publisher) deliverEarly(f *trackedPublish) error {
 // published afterwards. It runs until ctx ends.
 func (b *Broker) watchForStalls(ctx context.Context) {
 	for pace.Sleep(ctx, pace.Next(quorumPoll)) {
-		if b.waiting.hasUndelivered() && b.config.State.Stalled() {
+		mayHaveWork := b.config.StallDispatchPass || b.waiting.hasUndelivered() // see replayWaiting
+		if mayHaveWork && b.config.State.Stalled() {
 			_ = b.config.State.Do(func(*replica.Machine) { b.deliverWaiting() }) // fails only if the node has stopped
 		}
 	}
@@ -118,6 +125,7 @@ func (b *Broker) watchForStalls(ctx context.Context) {
 
 // deliverWaiting delivers all waiting publishes early, in their order.
 func (d *dispatcher) deliverWaiting() {
+	d.replayWaiting()
 	for {
 		f := d.waiting.take(d.earlyCount + 1)
 		if f == nil {

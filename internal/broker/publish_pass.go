@@ -77,10 +77,14 @@ func (d *dispatcher) notePassed(f *trackedPublish) {
 	}
 }
 
-// forgetPassed is called when a message that was passed on has been ordered.
-func (d *dispatcher) forgetPassed(f *trackedPublish) {
-	if name := f.early.message.Topic; d.passedRetained[name] == f {
-		delete(d.passedRetained, name)
+// forgetPassed is called when a message that was passed on has been ordered at the index.
+func (d *dispatcher) forgetPassed(f *trackedPublish, index uint64) {
+	m := &f.early.message
+	if m.Retain {
+		d.notePassedValue(m.Topic, index)
+	}
+	if d.passedRetained[m.Topic] == f {
+		delete(d.passedRetained, m.Topic)
 	}
 }
 
@@ -103,7 +107,7 @@ func (d *dispatcher) wasPassed(c *client, delivery *effect.Delivery) bool {
 
 func (f *trackedPublish) wasPassed() bool { return f.early != nil && f.early.passed }
 
-// replayPassed returns a replay of the retained messages that match a new local subscription, and
+// replayPassed returns a replay of the retained messages that match a new subscription, and
 // have been passed on but not ordered. It returns nil if there are none.
 func (d *dispatcher) replayPassed(c *client, filter string, s subscription) *replay {
 	var rest []*trackedPublish

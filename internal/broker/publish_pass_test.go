@@ -1,10 +1,12 @@
 package broker_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	nodememory "github.com/foxmq/foxmq/internal/util/memory"
 )
@@ -13,8 +15,12 @@ import (
 func playPass(t *testing.T, script func(k *kit, pub *peer)) {
 	config := broker.Config{
 		StallDispatchLocal: true, StallDispatchPass: true, Alone: yes, MaxSessionExpiry: time.Hour,
+		Level: func() uint64 { return level.Highest },
 	}
-	play(t, config, func(k *kit) { script(k, k.join("pub", mqtt.V311)) })
+	play(t, config, func(k *kit) {
+		k.stream.rise(t)
+		script(k, k.join("pub", mqtt.V311))
+	})
 }
 
 // withSession connects a client that wants a persistent session, and checks its first packets.
@@ -102,21 +108,152 @@ func TestANewSubscriberGetsTheRetainedMessageThatWasPassedOn(t *testing.T) {
 	})
 }
 
-func TestAPersistentSubscriberDoesNotKeepAReplacedValue(t *testing.T) {
+func TestAPersistentSubscriberGetsRetainedValuesOnceAndFirst(t *testing.T) {
+	for _, noticed := range []bool{false, true} {
+		playPass(t, func(k *kit, pub *peer) {
+			pub.send(&mqtt.Publish{Topic: "lamp", Payload: []byte("old"), Retain: true, QoS: 1, PacketID: 1})
+			pub.gets("PUBACK #1")
+			sub := k.withSession("sub", "CONNACK 00")
+
+			k.stream.freeze()
+			if noticed {
+				k.stream.stall()
+			}
+			sub.ask(1, mqtt.Subscription{Filter: "lamp", QoS: 1})
+			k.settle()
+			k.stream.stall()
+			time.Sleep(time.Second)
+			sub.gets(`PUBLISH lamp "old" retain`)
+
+			pub.retain("lamp", "on")
+			pub.publish("lamp", "off", 0, 0)
+			sub.gets(`PUBLISH lamp "on"`, `PUBLISH lamp "off"`)
+			k.stream.resume()
+			sub.gets("SUBACK #1 01")
+
+			sub.ask(2, mqtt.Subscription{Filter: "lamp"})
+			sub.gets("SUBACK #2 00", `PUBLISH lamp "on" retain`)
+		})
+	}
+}
+
+func TestAPersistentSubscriberGetsOnlyTheValuesThatWereNotPassedOnLater(t *testing.T) {
 	playPass(t, func(k *kit, pub *peer) {
-		pub.retain("lamp", "old")
 		sub := k.withSession("sub", "CONNACK 00")
 		k.stream.stall()
-		sub.ask(1, mqtt.Subscription{Filter: "lamp"})
+		pub.retain("fan", "on")
+		pub.send(&mqtt.Publish{Topic: "lamp", Payload: []byte("on"), Retain: true, QoS: 1, PacketID: 1})
 		k.settle()
-		pub.retain("lamp", "new")
-		sub.gets(`PUBLISH lamp "new"`)
+
+		sub.ask(1, mqtt.Subscription{Filter: "+", QoS: 1})
+		sub.gets(`PUBLISH fan "on" retain`)
+		pub.publish("fan", "off", 0, 0)
+		sub.gets(`PUBLISH fan "off"`)
 
 		k.stream.resume()
-		got := sub.take()
-		if last := got[len(got)-1]; last != `PUBLISH lamp "new"` {
-			t.Errorf("after the stall come %q", got)
+		sub.gets("SUBACK #1 01", `PUBLISH lamp "on" q1 #1 retain`)
+	})
+}
+
+func TestManyRetainedValuesComeOnceDespiteAStall(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		const count = 3000
+		for i := range count {
+			pub.send(&mqtt.Publish{Topic: fmt.Sprint("t/", i), Payload: []byte("v"), Retain: true, QoS: 1, PacketID: 1})
+			pub.gets("PUBACK #1")
 		}
+		sub := k.withSession("sub", "CONNACK 00")
+
+		k.stream.stall()
+		sub.ask(1, mqtt.Subscription{Filter: "t/#", QoS: 1})
+		if got := len(sub.take()); got != count {
+			t.Errorf("%d values come during the stall", got)
+		}
+
+		k.stream.resume()
+		time.Sleep(time.Second)
+		sub.gets("SUBACK #1 01")
+		pub.publish("t/0", "new", 1, 1)
+		sub.gets(fmt.Sprintf(`PUBLISH t/0 "new" q1 #%d`, count+1))
+	})
+}
+
+func TestNothingIsPassedOnAfterUnsubscribe(t *testing.T) {
+	playPass(t, func(k *kit, pub *peer) {
+		sub := k.withSession("sub", "CONNACK 00")
+		sub.subscribe("lamp")
+
+		k.stream.stall()
+		sub.ask(1, mqtt.Subscription{Filter: "fan"})
+		sub.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"lamp", "fan"}})
+		k.settle()
+		pub.publish("lamp", "on", 0, 0)
+		pub.publish("fan", "on", 0, 0)
+		sub.gets()
+
+		sub.ask(3, mqtt.Subscription{Filter: "lamp"})
+		k.settle()
+		pub.publish("lamp", "off", 0, 0)
+		sub.gets(`PUBLISH lamp "off"`)
+	})
+}
+
+func TestAResentMessageIsDeliveredEarlyOnce(t *testing.T) {
+	for _, qos := range []byte{1, 2} {
+		playPass(t, func(k *kit, _ *peer) {
+			sub := k.join("sub", mqtt.V311)
+			sub.subscribe("door")
+			pub := k.withSession("key", "CONNACK 00")
+
+			k.stream.stall()
+			pub.publish("door", "toggle", qos, 1)
+			sub.gets(`PUBLISH door "toggle"`)
+			pub.hangUp()
+			time.Sleep(time.Second)
+
+			pub = k.withSession("key", "CONNACK 00 session present")
+			pub.send(&mqtt.Publish{Topic: "door", Payload: []byte("toggle"), QoS: qos, PacketID: 1, Dup: true})
+			sub.gets()
+			pub.send(&mqtt.Publish{Topic: "door", Payload: []byte("toggle"), QoS: qos, PacketID: 2, Dup: true})
+			sub.gets(`PUBLISH door "toggle"`) // its first attempt was lost
+
+			k.stream.resume()
+			sub.gets()
+		})
+	}
+}
+
+func TestAMessageThatWasOrderedBeforeTheStallIsNotDeliveredEarlyAgain(t *testing.T) {
+	playPass(t, func(k *kit, _ *peer) {
+		sub := k.join("sub", mqtt.V311)
+		pub := k.withSession("key", "CONNACK 00")
+		pub.publish("door", "toggle", 2, 1)
+		pub.gets("PUBREC #1")
+		pub.hangUp()
+		time.Sleep(time.Second)
+		sub.subscribe("door")
+
+		k.stream.stall()
+		pub = k.withSession("key", "CONNACK 00 session present")
+		pub.send(&mqtt.Publish{Topic: "door", Payload: []byte("toggle"), QoS: 2, PacketID: 1, Dup: true})
+		sub.gets()
+	})
+}
+
+func TestOnlyAnEarlierWillHoldsUpItsTopic(t *testing.T) {
+	playPass(t, func(k *kit, _ *peer) {
+		sub := k.join("sub", mqtt.V311)
+		sub.subscribe("state")
+
+		k.stream.stall()
+		lamp := k.join("lamp", mqtt.V311, withWill("state"))
+		lamp.publish("state", "online", 0, 0)
+		sub.gets(`PUBLISH state "online"`)
+
+		lamp.hangUp()
+		time.Sleep(time.Second)
+		k.join("lamp", mqtt.V311, withWill("state")).publish("state", "back", 0, 0)
+		sub.gets()
 	})
 }
 

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"container/list"
 	"sync"
 
@@ -26,6 +27,8 @@ type waitingPublisher struct {
 
 	last    uint64            // the serial of the last message that was delivered early
 	byTopic map[string]uint64 // the same for each topic, while that message is unordered
+
+	byPacketID map[uint16]*earlyCopy // the messages that were delivered early, while they are unordered
 }
 
 // earlyCopy is the state of a publish that may be delivered early. After the publish is submitted,
@@ -37,6 +40,10 @@ type earlyCopy struct {
 	place   *list.Element     // in waitingPublishes.undelivered
 	serial  uint64            // its number among the messages delivered early; 0 if it is none of them
 	ordered bool
+
+	// These are set only with Config.StallDispatchPass.
+	packetID uint16
+	resent   bool // its publisher may have sent it on an earlier connection
 
 	// The apply goroutine owns these fields; see publish_pass.go.
 	passed bool // it has been passed on, and waits to be ordered
@@ -70,24 +77,41 @@ func (w *waitingPublishes) hasUndelivered() bool {
 }
 
 // take returns the oldest publish that is neither ordered nor delivered, or nil. That
-// counts as delivered early from now on, with the given serial.
+// counts as delivered early from now on, with the given serial. It skips repeats of such publishes.
 func (w *waitingPublishes) take(serial uint64) *trackedPublish {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if w.undelivered.Len() == 0 {
-		return nil
-	}
-	f := w.undelivered.Remove(w.undelivered.Front()).(*trackedPublish)
+	for w.undelivered.Len() > 0 {
+		f := w.undelivered.Remove(w.undelivered.Front()).(*trackedPublish)
+		e := f.early
+		if first := e.of.byPacketID[e.packetID]; first != nil && e.repeats(first) {
+			e.serial = first.serial // so those who have the first do not get the ordered repeat either
+			continue
+		}
 
-	p := f.early.of
-	f.early.serial = serial
-	p.last = serial
+		e.serial = serial
+		e.of.noteDelivered(e)
+		return f
+	}
+	return nil
+}
+
+func (e *earlyCopy) repeats(first *earlyCopy) bool {
+	return e.resent && e.message.Topic == first.message.Topic && bytes.Equal(e.message.Payload, first.message.Payload)
+}
+
+func (p *waitingPublisher) noteDelivered(e *earlyCopy) {
 	if p.byTopic == nil {
 		p.byTopic = map[string]uint64{}
+		p.byPacketID = map[uint16]*earlyCopy{}
 	}
-	p.byTopic[f.early.message.Topic] = serial
-	return f
+
+	p.last = e.serial
+	p.byTopic[e.message.Topic] = e.serial
+	if e.packetID != 0 {
+		p.byPacketID[e.packetID] = e
+	}
 }
 
 // remove forgets a publish that has been ordered. Subscriptions that are older than the early
@@ -115,6 +139,9 @@ func (w *waitingPublishes) remove(f *trackedPublish) (serial uint64) {
 		return 0
 	}
 
+	if p.byPacketID[e.packetID] == e {
+		delete(p.byPacketID, e.packetID)
+	}
 	onTopic, known := p.byTopic[e.message.Topic]
 	if onTopic == e.serial {
 		delete(p.byTopic, e.message.Topic)

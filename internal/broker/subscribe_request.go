@@ -55,6 +55,7 @@ type request struct {
 	// pending has the subscriptions in r.ordered. The apply goroutine owns it once a chunk
 	// is submitted.
 	pending []pendingSubscription
+	early   *earlyReplay // nil unless they have got their retained messages during a stall
 
 	lease *command.Lease // the lease for the claims in a SUBSCRIBE (claim.go); nil if it has none
 	began time.Time      // a time before the claims were submitted
@@ -197,7 +198,7 @@ func (c *client) perform(r *request, steps requestSteps) error {
 		}
 	}
 
-	if err := r.subscribeEarly(); err != nil {
+	if err := r.performEarly(steps.filter); err != nil {
 		return err
 	}
 

@@ -31,6 +31,7 @@ type replay struct {
 
 	persistent bool // the session is persistent, so the state machine sends the messages above QoS 0
 	paused     bool // the state machine sends all the messages, in batches; see pausedMark
+	early      bool // the subscriptions are replicated, and may still wait to be ordered
 	resumes    bool // the placeholder stands for the unread deliveries of client.resumed instead
 
 	end *replayEnd // if set, nothing is fetched: the placeholder marks the end of a snapshot's retained messages
@@ -70,12 +71,7 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 	for len(r.rest) > 0 && len(batch) < replayBatch && bytes < replayBytes && steps > 0 {
 		s := r.rest[0]
 		more := false
-		known := r.persistent && m.Subscribed(c.id, s.filter)
-		if !r.persistent {
-			_, known = c.routes.subscriptions[s.filter]
-		}
-
-		if known { // otherwise the client has unsubscribed meanwhile
+		if d.stillSubscribes(c, r, s.filter) {
 			r.after, more = m.SomeRetained(s.filter, r.after, &steps, func(kept replica.Retained) bool {
 				own := s.noLocal && kept.ClientID == c.id // [MQTT-3.8.3-3]
 				replaced := !r.persistent && !s.orderedOnly && d.passedRetained[kept.Message.Topic] != nil
@@ -101,6 +97,17 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 	return batch
 }
 
+// stillSubscribes reports whether the client has kept a subscription of a replay.
+func (d *dispatcher) stillSubscribes(c *client, r *replay, filter string) bool {
+	if !r.persistent && !r.early {
+		_, known := c.routes.subscriptions[filter]
+		return known
+	}
+
+	early := d.earlySessions[c]
+	return r.early && early != nil && early.filters[filter] != nil || d.machine.Subscribed(c.id, filter)
+}
+
 // retained makes the queue entry of a retained message. It has the RETAIN flag [MQTT-3.3.1-8].
 func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) session.Entry[outgoing] {
 	m := kept.Message
@@ -116,6 +123,7 @@ type pendingSubscription struct {
 	filter string
 	subscription
 	always bool // Retain Handling is 0: retained messages are sent even if the subscription already exists
+	ifNew  bool // Retain Handling is 1
 }
 
 // addPending records the next requested subscription. It must be called before the first chunk of
@@ -125,6 +133,7 @@ func (r *request) addPending(s *mqtt.Subscription, id uint32) {
 	r.pending = append(r.pending, pendingSubscription{
 		filter:       s.Filter,
 		always:       s.RetainHandling == 0,
+		ifNew:        s.RetainHandling == 1,
 		subscription: r.subscription(s, id),
 	})
 }
@@ -186,6 +195,7 @@ type replayRequest struct {
 // applied puts the batch at the front of the queue.
 func (r *replayRequest) applied(d *dispatcher, result *effect.Result) {
 	c := r.client
+	got := d.takeEarlyReplay(r, result)
 	continued := false
 	batch := make([]session.Entry[outgoing], 0, len(result.Effects))
 	for i := range result.Effects {
@@ -200,7 +210,7 @@ func (r *replayRequest) applied(d *dispatcher, result *effect.Result) {
 			batch = append(batch, mark)
 		case sent.Kind == effect.Send && continued:
 			e := d.deliveryEntry(c, sent.Delivery, d.now)
-			if c.shouldQueue(&e, sent.Delivery.Position.Index) {
+			if c.shouldQueueOnce(&e, sent.Delivery, got) {
 				traceQueued(&e)
 				batch = append(batch, e)
 			}

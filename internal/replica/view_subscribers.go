@@ -12,6 +12,18 @@ type Subscriber struct {
 	command.Subscription
 }
 
+// SubscribesWith reports whether a client has a stored subscription whose filter passes a test.
+func (m *Machine) SubscribesWith(client string, test func(filter string) bool) bool {
+	if s := m.sessions.byClient[client]; s != nil {
+		for filter := range s.subscriptions {
+			if test(filter) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // EachSubscriber calls f for the stored subscriptions that match a topic, in no particular order. It
 // includes offline sessions, and leaves out work queues and suspended members of groups.
 func (m *Machine) EachSubscriber(name string, f func(Subscriber)) {
