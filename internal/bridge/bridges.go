@@ -79,6 +79,9 @@ type Config struct {
 	// Sync, if set, makes imported messages survive a power loss before they are acknowledged.
 	Sync func() error
 
+	// Passer, if set, gets the messages at QoS 0 that would have to wait.
+	Passer Passer
+
 	// ShortOfMemory reports whether imports must pause; nil means no.
 	ShortOfMemory func() bool
 

@@ -82,7 +82,7 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 		if err := in.guard(messages[i].Topic, convert); err != nil {
 			return err
 		}
-		if cmd == nil {
+		if cmd == nil || in.isOvertaken(&messages[i], cmd) {
 			continue
 		}
 
@@ -250,33 +250,13 @@ func (in *inbox) command(m *connector.Incoming) *command.Import {
 		return nil
 	}
 
-	cmd := &command.Import{Name: in.spec.Name, Term: in.term, Message: command.Message(m.Message)}
-	to := &cmd.Message
-	to.Properties = mqtt.WithoutInstructions(to.Properties) // else a bridge could take them to a cluster that obeys
-	if m.From >= 0 {
-		rule := &in.plan.In[m.From]
-		to.Topic, to.QoS = rule.Map(spec.Fields{Topic: m.Topic, Name: m.Name, Key: m.Key}), rule.QoSOf(m.QoS)
-		to.Retain = rule.RetainOf(to.Retain)
-	}
-	route := connector.Route(m.Properties, connector.ViaMark, connector.FetchedMark)
-	returns := slices.Contains(route, in.cfg.Cluster)
-	if m.Stored && !in.setCondition(cmd, m, returns) || !m.Stored && returns {
-		return nil
-	}
-	if !to.Retain && !in.setTracking(cmd, m) {
+	cmd, invalid := in.translate(m)
+	if cmd == nil {
 		return nil
 	}
 
-	invalid := cmp.Or(m.Invalid, in.cfg.Stream.Check(to))
-	if strings.HasPrefix(to.Topic, "$") && (m.From >= 0 || !topic.Match(programReplies, to.Topic)) {
-		invalid = errors.New("the topic begins with $")
-	} else if len(route) == connector.MaxRoute {
-		invalid = errLongRoute
-	}
-	if m.From >= 0 { // a Redis worker's reply (From < 0) is a new message, and has passed no cluster
-		to.Properties = connector.Fetched(to.Properties, m.Cluster, in.cfg.Cluster)
-	}
 	if invalid != nil {
+		to := &cmd.Message
 		var err error
 		cmd, err = in.refuse(m, *to, invalid)
 		if err != nil {
@@ -293,6 +273,38 @@ func (in *inbox) command(m *connector.Incoming) *command.Import {
 	}
 	cmd.Source, cmd.Offset = m.Source, m.Offset
 	return cmd
+}
+
+// translate returns the import for a received message, or nil if that is to be ignored. The error says
+// why the node would refuse it from a client.
+func (in *inbox) translate(m *connector.Incoming) (_ *command.Import, invalid error) {
+	cmd := &command.Import{Name: in.spec.Name, Term: in.term, Message: command.Message(m.Message)}
+	to := &cmd.Message
+	to.Properties = mqtt.WithoutInstructions(to.Properties) // else a bridge could take them to a cluster that obeys
+	if m.From >= 0 {
+		rule := &in.plan.In[m.From]
+		to.Topic, to.QoS = rule.Map(spec.Fields{Topic: m.Topic, Name: m.Name, Key: m.Key}), rule.QoSOf(m.QoS)
+		to.Retain = rule.RetainOf(to.Retain)
+	}
+	route := connector.Route(m.Properties, connector.ViaMark, connector.FetchedMark)
+	returns := slices.Contains(route, in.cfg.Cluster)
+	if m.Stored && !in.setCondition(cmd, m, returns) || !m.Stored && returns {
+		return nil, nil
+	}
+	if !to.Retain && !in.setTracking(cmd, m) {
+		return nil, nil
+	}
+
+	invalid = cmp.Or(m.Invalid, in.cfg.Stream.Check(to))
+	if strings.HasPrefix(to.Topic, "$") && (m.From >= 0 || !topic.Match(programReplies, to.Topic)) {
+		invalid = errors.New("the topic begins with $")
+	} else if len(route) == connector.MaxRoute {
+		invalid = errLongRoute
+	}
+	if m.From >= 0 { // a Redis worker's reply (From < 0) is a new message, and has passed no cluster
+		to.Properties = connector.Fetched(to.Properties, m.Cluster, in.cfg.Cluster)
+	}
+	return cmd, invalid
 }
 
 // submitter returns the key under which the fair scheduler queues this owner's imports, as if they

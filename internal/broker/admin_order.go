@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -45,6 +46,8 @@ func (b *Broker) WithDeadline(ctx context.Context) context.Context {
 type adminCall struct {
 	timely.Call
 	read func(*effect.Result)
+
+	imports atomic.Int64 // when it first submitted an Import at QoS 0, as a value of Broker.elapsed; 0: never
 }
 
 // newCall returns a call that submits in a sender's turn. If read is not nil, the apply goroutine
@@ -54,6 +57,9 @@ func (b *Broker) newCall(from fair.Key, read func(*effect.Result)) *adminCall {
 	call.Trust = b.appliedTrust
 	call.Submit = func(ctx context.Context, cmd command.Command) error {
 		b.markImport(cmd)
+		if in, ok := cmd.(*command.Import); ok && in.Source == "" && in.Message.QoS == 0 {
+			call.imports.CompareAndSwap(0, max(1, b.elapsed()))
+		}
 		return b.config.Stream.Submit(ctx, from, cmd, effect.Token{Owner: call})
 	}
 	return call
@@ -69,7 +75,12 @@ func (b *Broker) newStoppableCall(from fair.Key, read func(*effect.Result)) *adm
 
 // applied dispatches the effects first, so that they are in force when the caller wakes.
 func (call *adminCall) applied(d *dispatcher, r *effect.Result) {
-	d.effects(r, r.Effects)
+	if at := call.imports.Load(); at != 0 && d.broker.stalledAfter(at) {
+		d.effectsAfterStall(r)
+	} else {
+		d.effects(r, r.Effects)
+	}
+
 	if call.read != nil && r.Outcome == effect.Applied {
 		call.read(r)
 	}

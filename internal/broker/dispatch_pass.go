@@ -215,15 +215,15 @@ func (d *dispatcher) hasUnsubscribed(c *client, shared, name string) bool {
 	return !d.machine.SubscribesWith(c.id, remains)
 }
 
-// passOn delivers a message that is not ordered to all kinds of subscriptions.
-func (d *dispatcher) passOn(f *trackedPublish, m *command.Message) {
+// passOn delivers the message of d.early to all kinds of subscriptions.
+func (d *dispatcher) passOn(from string, m *command.Message) {
 	now := d.broker.elapsed()
-	d.matchLocal(m.Topic, f.client.id)
+	d.matchLocal(m.Topic, from)
 	groups := d.matchSessions(m.Topic)
 	d.deliverToHits(m, position{}, now)
 
 	// If the message is ordered later, a group's member on another node may get it then.
-	if !f.early.final && !d.broker.config.Alone() {
+	if !d.early.final && !d.broker.config.Alone() {
 		return
 	}
 

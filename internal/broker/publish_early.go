@@ -125,7 +125,11 @@ func (b *Broker) watchForStalls(ctx context.Context) {
 
 // deliverWaiting delivers all waiting publishes early, in their order.
 func (d *dispatcher) deliverWaiting() {
-	d.replayWaiting()
+	if d.broker.config.StallDispatchPass {
+		d.lastStall.Store(max(1, d.broker.elapsed()))
+		d.replayWaiting()
+	}
+
 	for {
 		f := d.waiting.take(d.earlyCount + 1)
 		if f == nil {
@@ -153,7 +157,7 @@ func (d *dispatcher) deliverUnordered(f *trackedPublish) {
 	d.traced = trace.Publication{Message: m, From: c.traced(), Timeline: f.timeline}
 
 	if f.early.passed || f.early.final {
-		d.passOn(f, m)
+		d.passOn(c.id, m)
 	} else {
 		d.deliver(m, c.id, position{}, d.broker.elapsed())
 	}

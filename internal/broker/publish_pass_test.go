@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -8,6 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/util/fair"
 	nodememory "github.com/foxmq/foxmq/internal/util/memory"
 )
 
@@ -342,5 +346,32 @@ func TestAPassedMessageDoesNotOvertakeTheWillThatItRevokes(t *testing.T) {
 
 		k.stream.resume()
 		sub.gets(`PUBLISH state "gone"`, `PUBLISH state "online"`)
+	})
+}
+
+func TestABridgesMessageIsPassedOnAndNoOlderOneFollows(t *testing.T) {
+	playPass(t, func(k *kit, _ *peer) {
+		clean, persistent := k.join("clean", mqtt.V311), k.withSession("persistent", "CONNACK 00")
+		clean.subscribe("lamp")
+		persistent.subscribe("lamp")
+		order := func(cmd command.Command) { _, _ = k.broker.Order(context.Background(), fair.Key{}, cmd) }
+		lamp := func(payload string) command.Message { return command.Message{Topic: "lamp", Payload: []byte(payload)} }
+		order(&command.SetBridges{Specs: []command.BridgeSpec{{Name: "b", Config: "x"}}})
+		order(&command.SteerBridge{Name: "b"})
+
+		var term uint64
+		_ = k.stream.Do(func(m *replica.Machine) { term = m.Bridges().All[0].Term })
+		order(&command.Import{Name: "b", Term: term, Message: lamp("before")})
+
+		k.stream.freeze()
+		go order(&command.Import{Name: "b", Term: term, Message: lamp("on")})
+		time.Sleep(time.Second)
+		k.stream.stall()
+		k.broker.PassOn("bridge", lamp("off"))
+		k.stream.resume()
+
+		for _, p := range []*peer{clean, persistent} {
+			p.gets(`PUBLISH lamp "before"`, `PUBLISH lamp "off"`)
+		}
 	})
 }

@@ -80,7 +80,7 @@ func (d *dispatcher) traceOrdered(r *effect.Result, e *effect.Effect) {
 	if c := d.clientOf(e); c != nil {
 		p.From = c.traced()
 	}
-	if f := d.tracked; f != nil {
+	if f := d.tracked; f != nil && f.client != nil {
 		p.From, p.Timeline = f.client.traced(), f.timeline
 	}
 	d.traced = p

@@ -131,6 +131,9 @@ func (i *Instance) newBridges(started time.Time) *bridge.Bridges {
 	if !i.id.Peers() {
 		c.Started = started
 	}
+	if i.config.Broker.StallDispatchPass {
+		c.Passer = i.broker
+	}
 	if i.config.SyncInterval > 0 {
 		c.Sync = i.store.SyncWritten
 	}

@@ -119,6 +119,13 @@ type Incoming struct {
 	Received time.Time
 }
 
+// Passer is an Inbox that can deliver some messages while Take would have to wait.
+type Passer interface {
+	// PassOn reports whether it has delivered the message, which Take must then not get. It may be
+	// called while Take runs.
+	PassOn(m *Incoming) (passed bool)
+}
+
 // Mirror is an Inbox that can bring retained messages up to date after an outage.
 type Mirror interface {
 	// Begin is called before the first Take, and again once the messages queued in the remote

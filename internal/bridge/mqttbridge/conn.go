@@ -56,6 +56,8 @@ type conn struct {
 	confirmed atomic.Uint64
 	queueing  atomic.Bool
 
+	passer atomic.Pointer[connector.Passer] // the inbox, once Receive has one that passes messages on
+
 	background sync.WaitGroup
 }
 

@@ -44,7 +44,7 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 	in := connector.Incoming{Message: m, From: match(c.bridge.In, p.Topic), Name: p.Topic, Stored: c.replay.stored(p)}
 	in.Renewed = in.Stored && c.renewing.Load()
 	in.Tracked = c.tracks(p)
-	if p.HasExpiry {
+	if p.HasExpiry || p.QoS == 0 {
 		in.Received = time.Now()
 	}
 
@@ -56,6 +56,11 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 		}
 	}
 
+	if p.QoS == 0 && c.passOn(delivery{Incoming: in}) {
+		c.acknowledged.Add(1)
+		return
+	}
+
 	if p.QoS > 0 {
 		c.confirmed.Add(1)
 	}
@@ -63,6 +68,20 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 	defer c.queueing.Store(false)
 	d := delivery{Incoming: in, packetID: p.PacketID, dup: p.Dup}
 	c.queue.Put(ctx, d, len(p.Topic)+len(p.Payload)+len(p.Forward))
+}
+
+// passOn offers a message to the inbox ahead of the queue, which stands still during a stall.
+func (c *conn) passOn(d delivery) (passed bool) {
+	passer := c.passer.Load()
+	if passer == nil || connector.Passed(d.Properties, c.bridge.Cluster) {
+		return false
+	}
+
+	if c.wantsPositions() {
+		d.takePosition()
+	}
+	d.Cluster = c.cluster()
+	return (*passer).PassOn(&d.Incoming)
 }
 
 // match returns the slice index of the first filter that matches, or -1.
@@ -74,6 +93,10 @@ func match(filters []connector.From, name string) int {
 }
 
 func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
+	if passer, ok := inbox.(connector.Passer); ok {
+		c.passer.Store(&passer)
+	}
+
 	// No earlier: a clean bridge skips what is ordered before it has noted the connection, and so
 	// would skip a reply to the birth. With a birth, Traits.Watches makes sure that Receive runs.
 	if c.announced != nil {

@@ -1,0 +1,67 @@
+package bridge
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/limit"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+// stalling is a node whose last stall has ended a minute ago, unless it is stalled.
+type stalling struct {
+	stalled bool
+	passed  []string
+}
+
+func (s *stalling) PassOn(_ string, m command.Message)   { s.passed = append(s.passed, m.Topic) }
+func (s *stalling) StalledWithin(ago time.Duration) bool { return s.stalled || ago > time.Minute }
+
+func TestQoS0IsPassedOnDuringAStallAndNeverComesLater(t *testing.T) {
+	c := &cramped{machine: replica.New(1, limit.Defaults), header: command.Header{Incarnation: 1}}
+	c.machine.VerifyPromises(func(*event.LevelPromise) bool { return true })
+	rise := &command.Rise{Level: level.Shares, Promises: []event.LevelPromise{{Level: level.Shares}}}
+	spec := command.BridgeSpec{
+		Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "#" }], mqtt.url = "mqtt://localhost" }]`,
+	}
+	_, _ = c.Order(t.Context(), fair.Key{}, rise,
+		&command.SetBridges{Specs: []command.BridgeSpec{spec}}, &command.SteerBridge{Name: "b"})
+
+	node := &stalling{}
+	b := &Bridges{cfg: Config{Cluster: "c", Stream: c, Node: c, Passer: node, Losses: &loss.Ledger{}, Log: zap.NewNop()}}
+	b.view.Store(c.machine.Bridges())
+	b.gates.Store(new([]*gate))
+	in := &inbox{owner: b.newRunner(b.state("b")).newOwner(b.state("b"), time.Now())}
+
+	message := func(name string, qos byte, retain bool, age time.Duration) connector.Incoming {
+		m := connector.Message{Topic: name, Payload: []byte("x"), QoS: qos, Retain: retain}
+		return connector.Incoming{Message: m, Received: time.Now().Add(-age)}
+	}
+	batch := []connector.Incoming{
+		message("plain", 0, false, time.Hour), message("qos1", 1, false, time.Hour), message("kept", 0, true, time.Hour),
+	}
+
+	in.PassOn(new(message("before", 0, false, 0)))
+	node.stalled = true
+	in.PassOn(new(message("$invalid", 0, false, 0)))
+	for i := range batch {
+		in.PassOn(&batch[i])
+	}
+
+	node.stalled = false
+	if err := in.Take(t.Context(), append(batch, message("after", 0, false, 0))); err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(node.passed, c.delivered); got != "[plain] [qos1 kept after]" {
+		t.Errorf("passed on, and ordered: %s", got)
+	}
+}
