@@ -34,6 +34,7 @@ type abilities struct {
 	takesFeed      bool // a follower can use new events
 
 	provision Provision
+	obstacle  Obstacle
 }
 
 // basicFacts are the facts that can be read without a lock.
@@ -112,6 +113,7 @@ func (f *basicFacts) abilities() (a abilities) {
 	// A lone node that starts with a full disk never takes part, but has nothing left to apply either.
 	alone := !f.follower && f.members == 1
 	a.provision = f.provision()
+	a.obstacle = f.obstacle()
 	servesEarly := a.provision == ProvisionByState || a.provision == ProvisionByFiles
 	a.stalled = a.stalled || servesEarly || f.dispatches && alone && f.diskErr != nil
 

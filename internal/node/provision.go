@@ -28,11 +28,42 @@ const (
 // Provision returns whether the node may serve clients although it has not caught up.
 func (h *Host) Provision() Provision { return h.Node().abilities().provision }
 
+// Obstacle is what keeps a node with Config.DispatchesLocally from serving clients until it has caught
+// up, however long they wait.
+type Obstacle uint8
+
+const (
+	// NoObstacle also stands for a node that has caught up, or does not dispatch locally.
+	NoObstacle Obstacle = iota
+	// LostData means that the node's disk is empty, although it had data once.
+	LostData
+	// UnprovenData means that the node is not known to have caught up with the data that it has.
+	UnprovenData
+	// EarlierCluster goes with ProvisionRevoked.
+	EarlierCluster
+)
+
+// Obstacle returns why the node serves no clients although it dispatches locally.
+func (h *Host) Obstacle() Obstacle { return h.Node().abilities().obstacle }
+
+func (f *basicFacts) obstacle() Obstacle {
+	switch s := &f.start; {
+	case s.isNew && f.showsEarlierCluster():
+		return EarlierCluster
+	case s.lostData:
+		return LostData
+	case s.patienceOver && !s.isNew && !s.hasState:
+		return UnprovenData
+	}
+	return NoObstacle
+}
+
 // startFacts are what decides the Provision. They are zero where it does not apply.
 type startFacts struct {
 	patienceOver bool // the peers have had time to connect
 	hasState     bool // the node has caught up before, and its disk has kept that state
 	isNew        bool // it has started with an empty disk, and without a sign that it ever had data
+	lostData     bool // it has started with an empty disk, and with such a sign
 
 	recovers     bool // it waits until the members have agreed on a state
 	mayFound     bool // no connected peer's recovery report keeps it from founding a cluster
@@ -49,6 +80,7 @@ func (n *Node) readStartFacts(f *basicFacts) {
 		patienceOver: n.cfg.Now()-n.restoredAt.Load() >= readyPatience,
 		hasState:     n.cfg.CaughtUpBefore && !r.Empty && r.Corrupt == nil,
 		isNew:        r.Empty && n.cfg.Past == "",
+		lostData:     n.lostDataPath() != "",
 		recovers:     n.recovery.Waits(),
 		mayFound:     n.recovery.MayFound(),
 		peerLostData: n.recovery.PeerLostData(),

@@ -64,3 +64,19 @@ func TestALoneNodeThatStartsWithAFullDiskDispatchesLocally(t *testing.T) {
 		}
 	}
 }
+
+func TestAStartingNodeKnowsWhyItServesNobody(t *testing.T) {
+	for start, want := range map[startFacts]Obstacle{
+		{}:                                   NoObstacle,
+		{patienceOver: true, isNew: true}:    NoObstacle,
+		{patienceOver: true, hasState: true}: NoObstacle,
+		{lostData: true}:                     LostData,
+		{patienceOver: true}:                 UnprovenData,
+		{isNew: true, peerLostData: true}:    EarlierCluster,
+	} {
+		f := basicFacts{driver: &driver.Status{Founding: true}, start: start}
+		if got := f.obstacle(); got != want {
+			t.Errorf("%+v: the obstacle is %d, want %d", start, got, want)
+		}
+	}
+}

@@ -68,3 +68,24 @@ func (i *Instance) provision() broker.Provision {
 		return broker.NoProvision
 	}
 }
+
+// whyNoEarlyClients explains why local dispatch admits nobody before the node has caught up, or
+// returns "".
+func (i *Instance) whyNoEarlyClients() string {
+	const nobody = "local dispatch admits nobody, since "
+
+	switch i.node.Obstacle() {
+	case node.LostData:
+		why := nobody + "its history file shows that this node has lost its data, and so its bans"
+		if command := i.id.ForgetCommand(); command != "" {
+			why += "; to start afresh, stop the nodes and run: " + command
+		}
+		return why
+	case node.UnprovenData:
+		return nobody + "this node is not known to have caught up with its data, and may lack bans"
+	case node.EarlierCluster:
+		return nobody + "a peer shows an earlier cluster, whose bans this node lacks"
+	default:
+		return ""
+	}
+}

@@ -70,6 +70,7 @@ func (i *Instance) readStatus() status.Status {
 	}
 
 	s.Ready, s.Reason = i.Ready()
+	s.WhyNoEarlyClients = i.whyNoEarlyClients()
 	s.Listeners = i.listenerStatus()
 	s.Bridges = i.bridges.RedactedStatus()
 	s.Stuck = i.broker.StuckClients()

@@ -56,6 +56,7 @@ func TestOneCauseIsOneLine(t *testing.T) {
 		return also(also(s, "disk_nearly_full", "", "0 MiB"), "withdrawn", "", behind)
 	}
 	hosts := membership.Hosts{0: "a", 1: "b", 2: "c", 3: "d", 256: "f"}
+	const needs3 = "ordering needs 3, so publishes wait (see --stall-dispatch)"
 	const trouble = "follower 256 reports a critical problem"
 
 	for name, test := range map[string]struct {
@@ -80,24 +81,24 @@ info node 1 (b): member 2 (c) died`},
 			cutFrom(256, 2, 3),
 		}, `
 critical nodes 0, 1, 256: members 2 (c), 3 (d) are not connected
-  nodes 0 (a), 1 (b), 256 (f): the node reaches 2 of 4 members, and ordering needs 3, so publishes wait (see --stall-dispatch)
+  nodes 0 (a), 1 (b), 256 (f): the node reaches 2 of 4 members, and ` + needs3 + `
   nodes 0 (a), 1 (b), 256 (f): the node has closed its clients and admits none: no quorum for longer than quorum-timeout
   node 0 (a): stalled
 warning nodes 0 (a), 1 (b): refused`},
 
 		"one is cut off, and one is down": {[]*Status{cutFrom(0, 1, 3), cutFrom(1, 0, 2, 3), cutFrom(2, 1, 3)}, `
 critical nodes 0, 1, 2: member 3 (d) is not connected
-  nodes 0 (a), 2 (c): the node reaches 2 of 4 members, itself included, and ordering needs 3, so publishes wait (see --stall-dispatch)
+  nodes 0 (a), 2 (c): the node reaches 2 of 4 members, itself included, and ` + needs3 + `
   nodes 0 (a), 2 (c): the node has closed its clients and admits none: no quorum for longer than quorum-timeout
 critical nodes 0, 1, 2: member 1 (b) is running, but not connected to members 0 (a), 2 (c)
-  node 1 (b): the node reaches 1 of 4 members, itself included, and ordering needs 3, so publishes wait (see --stall-dispatch)
+  node 1 (b): the node reaches 1 of 4 members, itself included, and ` + needs3 + `
   node 1 (b): the node has closed its clients and admits none: no quorum for longer than quorum-timeout`},
 
 		"a follower that was not asked names no missing members": {[]*Status{
 			cutFrom(0, 2, 3), also(cutFrom(256), "no_quorum", "", "too few"),
 		}, `
 critical node 0 (a): members 2 (c), 3 (d) are not connected
-  node 0 (a): the node reaches 2 of 4 members, itself included, and ordering needs 3, so publishes wait (see --stall-dispatch)
+  node 0 (a): the node reaches 2 of 4 members, itself included, and ` + needs3 + `
   node 256 (f): too few
   node 0 (a): the node has closed its clients and admits none: no quorum for longer than quorum-timeout`},
 

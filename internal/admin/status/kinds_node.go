@@ -164,10 +164,12 @@ const (
 // meanwhile ends the remedy of a problem that stops the order.
 const meanwhile = "with --stall-dispatch=local, a node's own clients reach each other meanwhile"
 
+const startMissing = "start the missing nodes, or let UDP pass to their addresses; "
+
 var nodeKinds = []kind{{
 	name: "no_quorum", alert: "FoxMQNoQuorum", severity: inspect.Critical, brief: true,
 	title:  "the node has no quorum",
-	remedy: "start the missing nodes, or let UDP pass to their addresses; " + meanwhile,
+	remedy: startMissing + meanwhile,
 	find: func(l *check) {
 		reached, itself := l.Node.Connected+1, ", itself included"
 		if l.IsFollower() {
@@ -175,9 +177,13 @@ var nodeKinds = []kind{{
 		}
 
 		needed := event.Members(l.Node.Members).Quorum()
+		before := len(l.found)
 		l.report(l.Reason == reasonNoQuorum || l.Node.Withdrawn != "" && reached < needed && !l.Node.Quorum, "",
 			"the node reaches %d of %d members%s, and ordering needs %d, so publishes wait (see --stall-dispatch)",
 			reached, l.Node.Members, itself, needed)
+		if len(l.found) > before {
+			l.found[before].Remedy = startMissing + cmp.Or(l.WhyNoEarlyClients, meanwhile)
+		}
 	},
 }, {
 	name:     "withdrawn",
@@ -207,7 +213,7 @@ var nodeKinds = []kind{{
 
 		p := l.kind.problem(l.Member, "", "the node is not ready: "+l.Reason)
 		if strings.HasSuffix(l.Reason, recovery.AwaitsFounders) {
-			p.Remedy = meanwhile // the reason has the remedy itself
+			p.Remedy = cmp.Or(l.WhyNoEarlyClients, meanwhile) // the reason has the remedy itself
 		}
 		l.found = append(l.found, p)
 	},

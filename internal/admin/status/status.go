@@ -65,6 +65,9 @@ type Status struct {
 
 	Backups *schedule.Status `json:"backups,omitempty"` // nil: the node writes none by itself
 
+	// Why the node admits nobody before it has caught up, despite local dispatch; "" if that is not so.
+	WhyNoEarlyClients string `json:"-"`
+
 	Stuck []broker.StuckClient `json:"-"` // Problems names them
 
 	Configuration Configuration `json:"-"`
