@@ -37,7 +37,8 @@ func TestQoS0IsPassedOnDuringAStallAndNeverComesLater(t *testing.T) {
 		&command.SetBridges{Specs: []command.BridgeSpec{spec}}, &command.SteerBridge{Name: "b"})
 
 	node := &stalling{}
-	b := &Bridges{cfg: Config{Cluster: "c", Stream: c, Node: c, Passer: node, Losses: &loss.Ledger{}, Log: zap.NewNop()}}
+	b := &Bridges{cfg: Config{Cluster: "c", Stream: c, Node: c, Losses: &loss.Ledger{}, Log: zap.NewNop()}}
+	b.cfg.Passer = node
 	b.view.Store(c.machine.Bridges())
 	b.gates.Store(new([]*gate))
 	in := &inbox{owner: b.newRunner(b.state("b")).newOwner(b.state("b"), time.Now())}
@@ -47,7 +48,8 @@ func TestQoS0IsPassedOnDuringAStallAndNeverComesLater(t *testing.T) {
 		return connector.Incoming{Message: m, Received: time.Now().Add(-age)}
 	}
 	batch := []connector.Incoming{
-		message("plain", 0, false, time.Hour), message("qos1", 1, false, time.Hour), message("kept", 0, true, time.Hour),
+		message("plain", 0, false, time.Hour), message("qos1", 1, false, time.Hour),
+		message("kept", 0, true, time.Hour),
 	}
 
 	in.PassOn(new(message("before", 0, false, 0)))

@@ -184,7 +184,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	if b.config.StallDispatchLocal {
 		group.Go(func() error { b.watchForStalls(ctx); return nil })
 	}
-	if b.config.Provision != nil {
+	if b.config.EarlyAccess != nil {
 		group.Go(func() error { b.followStart(ctx); return nil })
 	}
 

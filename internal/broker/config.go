@@ -49,7 +49,7 @@ type State interface {
 	Do(f func(*replica.Machine)) error
 	// Stalled reports whether nothing can be ordered because too few nodes are connected, and this
 	// node has applied every ordered command. A node that has just started and does not know yet
-	// whether there is a quorum is not stalled. One that admits clients by Config.Provision is.
+	// whether there is a quorum is not stalled. One that admits clients by Config.EarlyAccess is.
 	Stalled() bool
 	// Idle reports whether this node has applied all transactions that it knows of.
 	Idle() bool
@@ -126,9 +126,9 @@ type Fixed struct {
 	// CaughtUp returns a channel that is closed once the node has caught up since its start, so that
 	// the broker knows the cluster's users, bans and level. Nil means that it has.
 	CaughtUp func() <-chan struct{}
-	// Provision returns whom the node admits before it has caught up. It must not block. Nil admits
+	// EarlyAccess returns whom the node admits before it has caught up. It must not block. Nil admits
 	// nobody; otherwise CaughtUp and the next two are required.
-	Provision func() Provision
+	EarlyAccess func() EarlyAccess
 	// DecidedByFiles reports whether a login is anonymous, or rests on a password of users.toml.
 	DecidedByFiles func(*Attempt) bool
 	// Keep has the Stream keep all further commands with a key, until Settle is called with the token.

@@ -20,7 +20,7 @@ import (
 // them when it has caught up.
 func (b *Broker) followStart(ctx context.Context) {
 	for !b.caughtUp() {
-		if b.provision() == ProvisionRevoked {
+		if b.earlyAccess() == AccessRevoked {
 			_ = b.config.State.Do(func(*replica.Machine) { b.closeUnconfirmed() }) // fails only if the node has stopped
 		}
 

@@ -17,27 +17,27 @@ import (
 // each other, but nothing of theirs leaves the node: the stream keeps their commands until the node has
 // caught up, and has judged their logins again (connect_confirm.go).
 
-// Provision says whom a node admits before it has caught up.
-type Provision uint8
+// EarlyAccess says whom a node admits before it has caught up.
+type EarlyAccess uint8
 
 const (
-	// NoProvision means that clients must wait.
-	NoProvision Provision = iota
-	// ProvisionByState judges logins by the stored state, as on a node that is cut off.
-	ProvisionByState
-	// ProvisionByFiles admits only the logins of Config.DecidedByFiles, since there is no state.
-	ProvisionByFiles
-	// ProvisionRevoked means that the cluster turns out to have a state. Provisional clients are closed.
-	ProvisionRevoked
+	// NoEarlyAccess means that clients must wait.
+	NoEarlyAccess EarlyAccess = iota
+	// AccessByState judges logins by the stored state, as on a node that is cut off.
+	AccessByState
+	// AccessByFiles admits only the logins of Config.DecidedByFiles, since there is no state.
+	AccessByFiles
+	// AccessRevoked means that the cluster turns out to have a state. Provisional clients are closed.
+	AccessRevoked
 )
 
-func (p Provision) admits() bool { return p == ProvisionByState || p == ProvisionByFiles }
+func (p EarlyAccess) admits() bool { return p == AccessByState || p == AccessByFiles }
 
-func (b *Broker) provision() Provision {
-	if b.config.Provision == nil {
-		return NoProvision
+func (b *Broker) earlyAccess() EarlyAccess {
+	if b.config.EarlyAccess == nil {
+		return NoEarlyAccess
 	}
-	return b.config.Provision()
+	return b.config.EarlyAccess()
 }
 
 // provisional is the part of an admission that a node has made before it caught up.
@@ -91,11 +91,11 @@ func (c *client) unconfirmed() *provisional {
 	return a.provisional
 }
 
-// tryProvision reports whether the client need not wait for the node to catch up, and notes that.
-func (h *handshake) tryProvision(p *mqtt.Connect) bool {
+// tryEarlyAccess reports whether the client need not wait for the node to catch up, and notes that.
+func (h *handshake) tryEarlyAccess(p *mqtt.Connect) bool {
 	c, b := h.client, h.client.broker
-	provision := b.provision()
-	if !provision.admits() {
+	earlyAccess := b.earlyAccess()
+	if !earlyAccess.admits() {
 		return false
 	}
 	if refusal := b.config.Refusal; refusal != nil && refusal(c.program != nil) != "" {
@@ -107,7 +107,7 @@ func (h *handshake) tryProvision(p *mqtt.Connect) bool {
 		return false
 	}
 
-	byFiles := provision == ProvisionByFiles
+	byFiles := earlyAccess == AccessByFiles
 	if byFiles && !h.needsNoState(p) {
 		return false
 	}

@@ -19,11 +19,11 @@ import (
 // starter is a node that has started without a quorum. Its files know every user but "remote".
 type starter struct {
 	*kit
-	provision atomic.Uint32
-	level     atomic.Uint64
-	refuses   atomic.Bool
-	caughtUp  chan struct{}
-	made      chan struct{} // closed when caughtUp is set; it lives outside virtual time
+	earlyAccess atomic.Uint32
+	level       atomic.Uint64
+	refuses     atomic.Bool
+	caughtUp    chan struct{}
+	made        chan struct{} // closed when caughtUp is set; it lives outside virtual time
 
 	rules   atomic.Pointer[users.Rules] // of all users; nil allows everything
 	removed atomic.Bool                 // of all users
@@ -32,14 +32,14 @@ type starter struct {
 func (s *starter) Stands() bool { return !s.removed.Load() }
 func (*starter) Leave()         {}
 
-func playProvisional(t *testing.T, provision broker.Provision, script func(s *starter)) {
+func playProvisional(t *testing.T, earlyAccess broker.EarlyAccess, script func(s *starter)) {
 	s := &starter{made: make(chan struct{})}
-	s.provision.Store(uint32(provision))
+	s.earlyAccess.Store(uint32(earlyAccess))
 	s.level.Store(level.First)
 
 	config := broker.Config{
 		StallDispatchLocal: true, BindClientIDs: true, MaxSessionExpiry: time.Hour,
-		Provision:      func() broker.Provision { return broker.Provision(s.provision.Load()) },
+		EarlyAccess:    func() broker.EarlyAccess { return broker.EarlyAccess(s.earlyAccess.Load()) },
 		DecidedByFiles: func(a *broker.Attempt) bool { return a.User != "remote" },
 		Keep:           func(fair.Key, effect.Token) {}, // the stream is stalled until the clients are confirmed
 		CaughtUp:       func() <-chan struct{} { <-s.made; return s.caughtUp },
@@ -76,7 +76,7 @@ func (s *starter) ceilings() []*users.Rules {
 func (s *starter) catchUp() {
 	s.settle()
 	s.level.Store(level.Highest)
-	s.provision.Store(uint32(broker.NoProvision))
+	s.earlyAccess.Store(uint32(broker.NoEarlyAccess))
 	close(s.caughtUp)
 	s.settle()
 	s.stream.resume()
@@ -99,8 +99,8 @@ func (s *starter) publishElsewhere(number uint64, ago time.Duration, m command.M
 }
 
 func TestProvisionalClientsReachEachOtherAndStay(t *testing.T) {
-	for _, provision := range []broker.Provision{broker.ProvisionByFiles, broker.ProvisionByState} {
-		playProvisional(t, provision, func(s *starter) {
+	for _, earlyAccess := range []broker.EarlyAccess{broker.AccessByFiles, broker.AccessByState} {
+		playProvisional(t, earlyAccess, func(s *starter) {
 			pub, sub := s.enter("pub", as("alice", "x")), s.enter("sub")
 			sub.subscribe("a")
 			pub.publish("a", "early", 1, 1)
@@ -123,19 +123,19 @@ func TestProvisionalClientsReachEachOtherAndStay(t *testing.T) {
 
 func TestWhoIsNotAdmittedProvisionallyWaits(t *testing.T) {
 	for name, c := range map[string]struct {
-		provision broker.Provision
-		refuses   bool
-		change    func(*mqtt.Connect)
+		earlyAccess broker.EarlyAccess
+		refuses     bool
+		change      func(*mqtt.Connect)
 	}{
-		"no provision":       {broker.NoProvision, false, as("alice", "x")},
-		"earlier cluster":    {broker.ProvisionRevoked, false, as("alice", "x")},
-		"require-trust":      {broker.ProvisionByFiles, true, as("alice", "x")},
-		"user of others":     {broker.ProvisionByFiles, false, as("remote", "x")},
-		"reserved will":      {broker.ProvisionByFiles, false, withWill("$to/somebody")},
-		"persistent session": {broker.ProvisionByState, false, func(c *mqtt.Connect) { c.CleanStart = false }},
+		"no earlyAccess":     {broker.NoEarlyAccess, false, as("alice", "x")},
+		"earlier cluster":    {broker.AccessRevoked, false, as("alice", "x")},
+		"require-trust":      {broker.AccessByFiles, true, as("alice", "x")},
+		"user of others":     {broker.AccessByFiles, false, as("remote", "x")},
+		"reserved will":      {broker.AccessByFiles, false, withWill("$to/somebody")},
+		"persistent session": {broker.AccessByState, false, func(c *mqtt.Connect) { c.CleanStart = false }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			playProvisional(t, c.provision, func(s *starter) {
+			playProvisional(t, c.earlyAccess, func(s *starter) {
 				s.refuses.Store(c.refuses)
 				p := s.dial("client", mqtt.V311)
 				p.connect(c.change)
@@ -158,7 +158,7 @@ func TestAClientThatFailsTheSecondCheckLeavesNothingBehind(t *testing.T) {
 	} {
 		for _, leaves := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
-				playProvisional(t, broker.ProvisionByState, func(s *starter) {
+				playProvisional(t, broker.AccessByState, func(s *starter) {
 					eve := s.enter("eve", as("eve", "x"), withWill("door"))
 					eve.retain("door", "open")
 					if leaves {
@@ -184,7 +184,7 @@ func TestAProvisionalClientTakesNoSessionThatItsNodeDidNotKnow(t *testing.T) {
 		"of its own":      func(c *mqtt.Connect) { as("alice", "x")(c); c.CleanStart = false },
 	} {
 		t.Run(name, func(t *testing.T) {
-			playProvisional(t, broker.ProvisionByFiles, func(s *starter) {
+			playProvisional(t, broker.AccessByFiles, func(s *starter) {
 				p := s.dial("door", mqtt.V5)
 				p.connect(change)
 				p.getsUntimed("CONNACK 00…")
@@ -206,7 +206,7 @@ func TestAProvisionalClientTakesNoSessionThatItsNodeDidNotKnow(t *testing.T) {
 }
 
 func TestCatchingUpBringsAProvisionalClientNoOldMessages(t *testing.T) {
-	playProvisional(t, broker.ProvisionByState, func(s *starter) {
+	playProvisional(t, broker.AccessByState, func(s *starter) {
 		time.Sleep(time.Hour)
 		sub, watcher := s.enter("sub"), s.enter("watcher")
 		sub.subscribe("a")
@@ -224,21 +224,21 @@ func TestCatchingUpBringsAProvisionalClientNoOldMessages(t *testing.T) {
 }
 
 func TestProvisionalClientsAreClosedWhenAPeerShowsAnEarlierCluster(t *testing.T) {
-	playProvisional(t, broker.ProvisionByFiles, func(s *starter) {
+	playProvisional(t, broker.AccessByFiles, func(s *starter) {
 		p := s.enter("client")
-		s.provision.Store(uint32(broker.ProvisionRevoked))
+		s.earlyAccess.Store(uint32(broker.AccessRevoked))
 		time.Sleep(time.Second)
 		p.gets("closed")
 	})
 }
 
 func TestRequestsThatNeedTheStateWaitForIt(t *testing.T) {
-	playProvisional(t, broker.ProvisionByFiles, func(s *starter) {
+	playProvisional(t, broker.AccessByFiles, func(s *starter) {
 		pub, sub, late := s.enter("pub"), s.enter("sub"), s.enter("late")
 		pub.publish("$to/sub", "x", 1, 1)
 
 		// The node catches up, and may have retained messages before it has the client's ban.
-		s.provision.Store(uint32(broker.NoProvision))
+		s.earlyAccess.Store(uint32(broker.NoEarlyAccess))
 		late.ask(1, mqtt.Subscription{Filter: "#"})
 		late.send(&mqtt.Pingreq{})
 		time.Sleep(40 * time.Second)

@@ -80,12 +80,12 @@ func (h *handshake) awaitCatchUp(p *mqtt.Connect) error {
 	defer stop()
 
 	var poll <-chan time.Time
-	if b.config.Provision != nil {
+	if b.config.EarlyAccess != nil {
 		poll = time.Tick(quorumPoll)
 	}
 
 	timeout := time.After(b.config.ConnectTimeout)
-	for !b.caughtUp() && !h.tryProvision(p) {
+	for !b.caughtUp() && !h.tryEarlyAccess(p) {
 		select {
 		case <-b.config.CaughtUp():
 		case <-poll:

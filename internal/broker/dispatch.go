@@ -84,7 +84,7 @@ type dispatcher struct {
 	// These are empty without Config.StallDispatchPass.
 	earlySessions  map[*client]*earlySession
 	waitingFilters topic.Trie[waitingFilter, subscription]
-	lastStall      atomic.Int64               // when one was last seen, as a value of Broker.elapsed; any goroutine reads it
+	lastStall      atomic.Int64               // by Broker.elapsed; any goroutine reads it
 	unreplayed     map[*request]bool          // the SUBSCRIBEs that wait, and have no earlyReplay
 	replayed       *earlyReplay               // that of the SUBSCRIBE whose result is being dispatched
 	passedRetained map[string]*trackedPublish // by topic: the last one that was passed on, until it is ordered

@@ -38,7 +38,7 @@ func (c *client) awaitState(p *mqtt.Subscribe) error {
 	}
 
 	needsLevel := u.byFiles && !isPlainSubscribe(p)
-	mayProceed := func() bool { return !needsLevel && c.broker.provision().admits() }
+	mayProceed := func() bool { return !needsLevel && c.broker.earlyAccess().admits() }
 	if mayProceed() {
 		return nil
 	}

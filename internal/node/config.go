@@ -73,7 +73,7 @@ type Config struct {
 	// connects or disconnects, so that Ready knows whether the cluster orders this node's
 	// transactions. Without it, Ready relies on connections and on the clients' commands.
 	Prove bool
-	// DispatchesLocally lets a member serve clients before it has caught up (provision.go).
+	// DispatchesLocally lets a member serve clients before it has caught up (early_access.go).
 	// CaughtUpBefore says that it has caught up in an earlier run, with the data that Disk has.
 	DispatchesLocally bool
 	CaughtUpBefore    bool

@@ -26,7 +26,7 @@
 // Whether the node is ready, has a quorum or admits clients follows from one set of facts
 // (health*.go). Among them are its proof that the cluster orders its commands (proof.go), and
 // whether it has caught up once since its start (caught_up.go). Before that, it may serve clients
-// only provisionally (provision.go).
+// only provisionally (early_access.go).
 //
 // # Votes and checkpoints
 //

@@ -33,8 +33,8 @@ type abilities struct {
 	active         bool // it creates events, or has caught up and only waits for permission to
 	takesFeed      bool // a follower can use new events
 
-	provision Provision
-	obstacle  Obstacle
+	earlyAccess EarlyAccess
+	obstacle    Obstacle
 }
 
 // basicFacts are the facts that can be read without a lock.
@@ -112,9 +112,9 @@ func (f *basicFacts) abilities() (a abilities) {
 
 	// A lone node that starts with a full disk never takes part, but has nothing left to apply either.
 	alone := !f.follower && f.members == 1
-	a.provision = f.provision()
+	a.earlyAccess = f.earlyAccess()
 	a.obstacle = f.obstacle()
-	servesEarly := a.provision == ProvisionByState || a.provision == ProvisionByFiles
+	servesEarly := a.earlyAccess == AccessByState || a.earlyAccess == AccessByFiles
 	a.stalled = a.stalled || servesEarly || f.dispatches && alone && f.diskErr != nil
 
 	a.serves = (a.quorum || f.switching) && !f.verdict.Behind

@@ -18,7 +18,7 @@ func (n *Node) Quorum() bool { return n.abilities().quorum }
 
 // Stalled reports whether nothing more is ordered, because too few members are reached, the log
 // cannot be written, or ordering has stopped for good. A starting node that makes no events yet is
-// not stalled, unless it serves clients by its Provision: it may still have many ordered transactions
+// not stalled, unless it serves clients by its EarlyAccess: it may have many ordered transactions
 // to apply. Nor is a node whose key another process uses, because the other members continue.
 func (n *Node) Stalled() bool { return n.abilities().stalled }
 

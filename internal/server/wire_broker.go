@@ -56,7 +56,7 @@ func (i *Instance) brokerConfig() broker.Config {
 	c.Redirect = i.server.offloader.Redirect
 
 	if c.StallDispatchLocal {
-		c.Provision = i.provision
+		c.EarlyAccess = i.earlyAccess
 		c.DecidedByFiles = i.logins.DecidedByFiles
 		c.Keep = i.node.Pool().Keep
 	}

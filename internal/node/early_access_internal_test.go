@@ -21,22 +21,22 @@ func TestWhenAStartingNodeServesClients(t *testing.T) {
 	// Each case changes the facts of a new member of four, which has met no peer.
 	for name, c := range map[string]struct {
 		change func(*facts)
-		want   Provision
+		want   EarlyAccess
 	}{
-		"new":            {func(*facts) {}, ProvisionByFiles},
-		"just started":   {func(f *facts) { f.start.patienceOver = false }, NoProvision},
-		"history file":   {func(f *facts) { f.start.isNew = false }, NoProvision},
-		"silent peer":    {meetsPeer, NoProvision},
-		"peer with data": {func(f *facts) { meetsPeer(f); f.driver.Founding = false }, ProvisionRevoked},
-		"wiped peer":     {func(f *facts) { f.start.peerLostData = true }, ProvisionRevoked},
-		"own events":     {func(f *facts) { f.connected = 3; f.driver.Memory = driver.Forgotten }, ProvisionRevoked},
-		"three are new":  {func(f *facts) { f.connected = 2; f.driver.Absent = []int{3} }, ProvisionByFiles},
-		"just founded":   {func(f *facts) { f.connected = 3; f.driver = &driver.Status{} }, NoProvision},
+		"new":            {func(*facts) {}, AccessByFiles},
+		"just started":   {func(f *facts) { f.start.patienceOver = false }, NoEarlyAccess},
+		"history file":   {func(f *facts) { f.start.isNew = false }, NoEarlyAccess},
+		"silent peer":    {meetsPeer, NoEarlyAccess},
+		"peer with data": {func(f *facts) { meetsPeer(f); f.driver.Founding = false }, AccessRevoked},
+		"wiped peer":     {func(f *facts) { f.start.peerLostData = true }, AccessRevoked},
+		"own events":     {func(f *facts) { f.connected = 3; f.driver.Memory = driver.Forgotten }, AccessRevoked},
+		"three are new":  {func(f *facts) { f.connected = 2; f.driver.Absent = []int{3} }, AccessByFiles},
+		"just founded":   {func(f *facts) { f.connected = 3; f.driver = &driver.Status{} }, NoEarlyAccess},
 
-		"restarted": {restarted, ProvisionByState},
-		"quorum":    {func(f *facts) { restarted(f); f.connected = 2 }, NoProvision},
-		"recovers":  {func(f *facts) { restarted(f); f.connected = 2; f.start.recovers = true }, ProvisionByState},
-		"outvoted":  {func(f *facts) { restarted(f); f.refusal = "outvoted" }, NoProvision},
+		"restarted": {restarted, AccessByState},
+		"quorum":    {func(f *facts) { restarted(f); f.connected = 2 }, NoEarlyAccess},
+		"recovers":  {func(f *facts) { restarted(f); f.connected = 2; f.start.recovers = true }, AccessByState},
+		"outvoted":  {func(f *facts) { restarted(f); f.refusal = "outvoted" }, NoEarlyAccess},
 	} {
 		f := facts{basicFacts: basicFacts{
 			driver:  &driver.Status{Founding: true, Absent: []int{1, 2, 3}, Peers: make([]driver.PeerStatus, 4)},
@@ -46,9 +46,9 @@ func TestWhenAStartingNodeServesClients(t *testing.T) {
 		c.change(&f)
 
 		a := f.abilities()
-		serves := c.want == ProvisionByFiles || c.want == ProvisionByState
-		if a.provision != c.want || a.stalled != serves {
-			t.Errorf("%s: the provision is %d, want %d; stalled: %v", name, a.provision, c.want, a.stalled)
+		serves := c.want == AccessByFiles || c.want == AccessByState
+		if a.earlyAccess != c.want || a.stalled != serves {
+			t.Errorf("%s: the access is %d, want %d; stalled: %v", name, a.earlyAccess, c.want, a.stalled)
 		}
 	}
 }

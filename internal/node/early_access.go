@@ -10,23 +10,23 @@ import (
 // own clients all the same, but provisionally: by what its disk says of users and bans. An empty disk
 // says nothing, which is right only if the cluster is new.
 
-// Provision says whether a node that has not caught up since its start may serve clients.
-type Provision uint8
+// EarlyAccess says whether a node that has not caught up since its start may serve clients.
+type EarlyAccess uint8
 
 const (
-	// NoProvision means that clients must wait until the node has caught up.
-	NoProvision Provision = iota
-	// ProvisionByState means that the node's state was up to date once, like that of a node that is
+	// NoEarlyAccess means that clients must wait until the node has caught up.
+	NoEarlyAccess EarlyAccess = iota
+	// AccessByState means that the node's state was up to date once, like that of a node that is
 	// cut off.
-	ProvisionByState
-	// ProvisionByFiles means that the node has no state, and sees no sign that the cluster has any.
-	ProvisionByFiles
-	// ProvisionRevoked means that a peer has shown such a node an earlier cluster.
-	ProvisionRevoked
+	AccessByState
+	// AccessByFiles means that the node has no state, and sees no sign that the cluster has any.
+	AccessByFiles
+	// AccessRevoked means that a peer has shown such a node an earlier cluster.
+	AccessRevoked
 )
 
-// Provision returns whether the node may serve clients although it has not caught up.
-func (h *Host) Provision() Provision { return h.Node().abilities().provision }
+// EarlyAccess returns whether the node may serve clients although it has not caught up.
+func (h *Host) EarlyAccess() EarlyAccess { return h.Node().abilities().earlyAccess }
 
 // Obstacle is what keeps a node with Config.DispatchesLocally from serving clients until it has caught
 // up, however long they wait.
@@ -39,7 +39,7 @@ const (
 	LostData
 	// UnprovenData means that the node is not known to have caught up with the data that it has.
 	UnprovenData
-	// EarlierCluster goes with ProvisionRevoked.
+	// EarlierCluster goes with AccessRevoked.
 	EarlierCluster
 )
 
@@ -58,7 +58,7 @@ func (f *basicFacts) obstacle() Obstacle {
 	return NoObstacle
 }
 
-// startFacts are what decides the Provision. They are zero where it does not apply.
+// startFacts are what decides the EarlyAccess. They are zero where it does not apply.
 type startFacts struct {
 	patienceOver bool // the peers have had time to connect
 	hasState     bool // the node has caught up before, and its disk has kept that state
@@ -87,19 +87,19 @@ func (n *Node) readStartFacts(f *basicFacts) {
 	}
 }
 
-func (f *basicFacts) provision() Provision {
+func (f *basicFacts) earlyAccess() EarlyAccess {
 	s := &f.start
 	switch {
 	case s.isNew && f.showsEarlierCluster():
-		return ProvisionRevoked
+		return AccessRevoked
 	case !s.patienceOver, f.refusal != "", f.outdated, f.fetches:
-		return NoProvision
+		return NoEarlyAccess
 	case s.hasState && (!f.reachesQuorum() || s.recovers):
-		return ProvisionByState
+		return AccessByState
 	case s.isNew && s.mayFound && f.awaitsFounders():
-		return ProvisionByFiles
+		return AccessByFiles
 	}
-	return NoProvision
+	return NoEarlyAccess
 }
 
 // showsEarlierCluster reports whether the cluster is older than this node's empty disk. Events alone

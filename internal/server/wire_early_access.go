@@ -55,17 +55,17 @@ func (i *Instance) noteCatchUp(ctx context.Context) {
 	}
 }
 
-// provision tells the broker whom it may admit before the node has caught up.
-func (i *Instance) provision() broker.Provision {
-	switch i.node.Provision() {
-	case node.ProvisionByState:
-		return broker.ProvisionByState
-	case node.ProvisionByFiles:
-		return broker.ProvisionByFiles
-	case node.ProvisionRevoked:
-		return broker.ProvisionRevoked
+// earlyAccess tells the broker whom it may admit before the node has caught up.
+func (i *Instance) earlyAccess() broker.EarlyAccess {
+	switch i.node.EarlyAccess() {
+	case node.AccessByState:
+		return broker.AccessByState
+	case node.AccessByFiles:
+		return broker.AccessByFiles
+	case node.AccessRevoked:
+		return broker.AccessRevoked
 	default:
-		return broker.NoProvision
+		return broker.NoEarlyAccess
 	}
 }
 
@@ -85,7 +85,11 @@ func (i *Instance) whyNoEarlyClients() string {
 		return nobody + "this node is not known to have caught up with its data, and may lack bans"
 	case node.EarlierCluster:
 		return nobody + "a peer shows an earlier cluster, whose bans this node lacks"
-	default:
-		return ""
+	case node.NoObstacle:
 	}
+
+	if i.config.Trust.Required && i.node.EarlyAccess() == node.AccessByFiles {
+		return nobody + "require-trust is set, and the members have not agreed on a trust.toml"
+	}
+	return ""
 }
