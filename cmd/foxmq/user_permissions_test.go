@@ -136,3 +136,20 @@ func TestPermitWarnsOfWhatTheDefaultAllows(t *testing.T) {
 		o.prints("yes:", "user may carol publish $x/y")
 	}
 }
+
+func TestUserMayKnowsThatARuleTrustsAnonymousClients(t *testing.T) {
+	t.Chdir(t.TempDir())
+	node := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
+		o.AdminAddr, o.AllowAnonymousLogin = "127.0.0.1:0", false
+		const rule = "[[access]]\naction = 'trust'\nusers = ['']\nlisteners = ['mqtt']\n"
+		if err := os.WriteFile(filepath.Join(o.Dir, "users.toml"), []byte(rule), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	})
+
+	var out bytes.Buffer
+	args := []string{"user", "may", "", "publish", "a", "--admin-addr", node.Server(0).Addr("admin").String()}
+	if code := run(t.Context(), args, stdio{strings.NewReader(""), &out, &out}); code != 0 {
+		t.Errorf("exit %d: %s", code, &out)
+	}
+}
