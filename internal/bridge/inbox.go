@@ -54,8 +54,9 @@ type inbox struct {
 	ordering sync.Mutex
 	closed   bool // guarded by ordering
 	dropped  atomic.Uint64
-	tracking atomic.Bool // the level is known to have level.TrackedValues
-	sources  sync.Map    // the names of those for which the state is known to have an offset
+	tracking atomic.Bool               // the level is known to have level.TrackedValues
+	lastPass atomic.Pointer[time.Time] // when a message was last passed on; nil: never
+	sources  sync.Map                  // the names of those for which the state is known to have an offset
 }
 
 // close waits for the imports (commands that publish received messages) that are being ordered, and
@@ -76,14 +77,18 @@ func (in *inbox) close() {
 func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error {
 	taken := time.Now()
 	commands := make([]command.Command, 0, len(messages))
+	fleeting := map[command.Command]time.Time{} // with the times of their arrival
 	for i := range messages {
 		var cmd *command.Import
 		convert := func() error { cmd = in.command(&messages[i]); return nil }
 		if err := in.guard(messages[i].Topic, convert); err != nil {
 			return err
 		}
-		if cmd == nil || in.isOvertaken(&messages[i], cmd) {
+		if cmd == nil {
 			continue
+		}
+		if in.mayBeOvertaken(&messages[i], cmd) {
+			fleeting[cmd] = messages[i].Received
 		}
 
 		// The expiry of a dead letter is not that of its message.
@@ -100,6 +105,10 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	for len(commands) > 0 {
 		if !await(ctx, in.hasMemory) {
 			return ctx.Err()
+		}
+		commands = in.withoutOvertaken(commands, fleeting)
+		if len(commands) == 0 {
+			break
 		}
 		n := in.safeBatch(commands)
 

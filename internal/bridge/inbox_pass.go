@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
@@ -26,6 +27,7 @@ func (in *inbox) PassOn(m *connector.Incoming) (passed bool) {
 		cmd, invalid := in.translate(m)
 		passed = cmd != nil && invalid == nil && isFleeting(cmd)
 		if passed {
+			in.lastPass.Store(new(time.Now()))
 			passer.PassOn(in.client, cmd.Message)
 			in.received.Add(1)
 		}
@@ -34,11 +36,19 @@ func (in *inbox) PassOn(m *connector.Incoming) (passed bool) {
 	return passed
 }
 
-// isOvertaken reports whether a message has waited in the connector through a stall, during which
-// later ones were passed on.
-func (in *inbox) isOvertaken(m *connector.Incoming, cmd *command.Import) bool {
-	waited := in.cfg.Passer != nil && mayPass(m) && isFleeting(cmd) && !m.Received.IsZero()
-	return waited && in.cfg.Passer.StalledWithin(time.Since(m.Received))
+func (in *inbox) mayBeOvertaken(m *connector.Incoming, cmd *command.Import) bool {
+	return in.cfg.Passer != nil && mayPass(m) && isFleeting(cmd) && !m.Received.IsZero()
+}
+
+// withoutOvertaken removes the fleeting commands that have waited through a stall, or while later ones
+// were passed on. The map has the times of their arrival.
+func (in *inbox) withoutOvertaken(all []command.Command, fleeting map[command.Command]time.Time) []command.Command {
+	lastPass := in.lastPass.Load()
+	return slices.DeleteFunc(all, func(cmd command.Command) bool {
+		arrived, isFleeting := fleeting[cmd]
+		passedSince := lastPass != nil && lastPass.After(arrived)
+		return isFleeting && (passedSince || in.cfg.Passer.StalledWithin(time.Since(arrived)))
+	})
 }
 
 // mayPass reports whether the remote system expects nothing of a message but one attempt.

@@ -60,6 +60,7 @@ func TestQoS0IsPassedOnDuringAStallAndNeverComesLater(t *testing.T) {
 	}
 
 	node.stalled = false
+	batch = append(batch, message("overtaken", 0, false, 30*time.Second)) // as if only space had been short
 	if err := in.Take(t.Context(), append(batch, message("after", 0, false, 0))); err != nil {
 		t.Fatal(err)
 	}

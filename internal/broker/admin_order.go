@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -46,8 +45,6 @@ func (b *Broker) WithDeadline(ctx context.Context) context.Context {
 type adminCall struct {
 	timely.Call
 	read func(*effect.Result)
-
-	imports atomic.Int64 // when it first submitted an Import at QoS 0, as a value of Broker.elapsed; 0: never
 }
 
 // newCall returns a call that submits in a sender's turn. If read is not nil, the apply goroutine
@@ -57,10 +54,7 @@ func (b *Broker) newCall(from fair.Key, read func(*effect.Result)) *adminCall {
 	call.Trust = b.appliedTrust
 	call.Submit = func(ctx context.Context, cmd command.Command) error {
 		b.markImport(cmd)
-		if in, ok := cmd.(*command.Import); ok && in.Source == "" && in.Message.QoS == 0 {
-			call.imports.CompareAndSwap(0, max(1, b.elapsed()))
-		}
-		return b.config.Stream.Submit(ctx, from, cmd, effect.Token{Owner: call})
+		return b.config.Stream.Submit(ctx, from, cmd, b.tokenOf(call, cmd))
 	}
 	return call
 }
@@ -75,12 +69,11 @@ func (b *Broker) newStoppableCall(from fair.Key, read func(*effect.Result)) *adm
 
 // applied dispatches the effects first, so that they are in force when the caller wakes.
 func (call *adminCall) applied(d *dispatcher, r *effect.Result) {
-	if at := call.imports.Load(); at != 0 && d.broker.stalledAfter(at) {
-		d.effectsAfterStall(r)
-	} else {
-		d.effects(r, r.Effects)
-	}
+	d.effects(r, r.Effects)
+	call.finish(r)
+}
 
+func (call *adminCall) finish(r *effect.Result) {
 	if call.read != nil && r.Outcome == effect.Applied {
 		call.read(r)
 	}

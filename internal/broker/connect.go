@@ -57,7 +57,8 @@ type handshake struct {
 
 	secondary bool // CONNECT has mqtt.SecondaryProperty
 
-	// The client was admitted before its CONNECT was ordered, and an earlier connection had a will then.
+	// The client was admitted before its CONNECT was ordered, and an earlier connection may have had a
+	// will then. A node in a cluster does not know the connections that other nodes got during a stall.
 	followsWill bool
 
 	password logging.Fingerprint // finds the password in topics; constant after handshake.check

@@ -259,7 +259,7 @@ func (b *Broker) admitWith(m *replica.Machine, c *client, cmd *command.Connect, 
 
 	earlier := b.conns.adoptConnectKey(c, cmd)
 	stored, _ := m.ViewSession(c.id)
-	c.handshake.followsWill = earlier.hasWill || stored.Will != nil
+	c.handshake.followsWill = earlier.hasWill || stored.Will != nil || !b.config.Alone()
 
 	switch {
 	case gone:

@@ -46,6 +46,30 @@ func (b *Broker) stalledAfter(at int64) bool {
 	return last != 0 && last > at
 }
 
+// fleetingImport owns the token of an Import that a stall may overtake. An Import with a source is never
+// one, since the remote system gets an acknowledgement for it.
+type fleetingImport struct {
+	call      *adminCall
+	submitted int64 // a value of Broker.elapsed
+}
+
+// tokenOf returns the token for one command of a call.
+func (b *Broker) tokenOf(call *adminCall, cmd command.Command) effect.Token {
+	if in, ok := cmd.(*command.Import); ok && b.config.StallDispatchPass && in.Source == "" && in.Message.QoS == 0 {
+		return effect.Token{Owner: &fleetingImport{call: call, submitted: b.elapsed()}}
+	}
+	return effect.Token{Owner: call}
+}
+
+func (f *fleetingImport) applied(d *dispatcher, r *effect.Result) {
+	if d.broker.stalledAfter(f.submitted) {
+		d.effectsAfterStall(r)
+	} else {
+		d.effects(r, r.Effects)
+	}
+	f.call.finish(r)
+}
+
 // effectsAfterStall is dispatcher.effects for a command that has waited through a stall. It treats a
 // message at QoS 0 that is not retained as passed on.
 func (d *dispatcher) effectsAfterStall(r *effect.Result) {

@@ -375,3 +375,42 @@ func TestABridgesMessageIsPassedOnAndNoOlderOneFollows(t *testing.T) {
 		}
 	})
 }
+
+func TestAnAcknowledgedImportOutlastsAStall(t *testing.T) {
+	playPass(t, func(k *kit, _ *peer) {
+		sub := k.join("sub", mqtt.V311)
+		sub.subscribe("lamp")
+		order := func(all ...command.Command) { _, _ = k.broker.Order(context.Background(), fair.Key{}, all...) }
+		order(&command.SetBridges{Specs: []command.BridgeSpec{{Name: "b", Config: "x"}}})
+		order(&command.SteerBridge{Name: "b"})
+
+		var term uint64
+		_ = k.stream.Do(func(m *replica.Machine) { term = m.Bridges().All[0].Term })
+		lamp := func(payload, source string) command.Command {
+			m := command.Message{Topic: "lamp", Payload: []byte(payload)}
+			return &command.Import{Name: "b", Term: term, Source: source, Message: m}
+		}
+
+		k.stream.freeze()
+		go order(lamp("fleeting", ""), lamp("acknowledged", "packets"))
+		time.Sleep(time.Second)
+		k.stream.stall()
+		k.broker.PassOn("bridge", command.Message{Topic: "lamp", Payload: []byte("newer")})
+		k.stream.resume()
+		sub.gets(`PUBLISH lamp "newer"`, `PUBLISH lamp "acknowledged"`)
+	})
+}
+
+func TestInAClusterAnEarlierWillMayBeUnknown(t *testing.T) {
+	play(t, broker.Config{StallDispatchLocal: true, StallDispatchPass: true}, func(k *kit) {
+		sub := k.join("sub", mqtt.V311)
+		sub.subscribe("state")
+
+		k.stream.stall()
+		k.join("lamp", mqtt.V311, withWill("state")).publish("state", "online", 0, 0)
+		sub.gets()
+
+		k.stream.resume()
+		sub.gets(`PUBLISH state "online"`)
+	})
+}

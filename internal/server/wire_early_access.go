@@ -78,7 +78,7 @@ func (i *Instance) whyNoEarlyClients() string {
 	case node.LostData:
 		why := nobody + "its history file shows that this node has lost its data, and so its bans"
 		if command := i.id.ForgetCommand(); command != "" {
-			why += "; to start afresh, stop the nodes and run: " + command
+			why += "; only if all members have lost theirs, stop them and run: " + command
 		}
 		return why
 	case node.UnprovenData:

@@ -24,9 +24,9 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 		return false, nil
 	}
 
-	if source.listeners != nil {
-		return true, fmt.Errorf("source %q serves only some listeners, but a user of the cluster may use all; "+
-			"keep the source, or replace its key listeners by access rules", m.name)
+	if named, _ := s.Listeners(); named != nil || source.listeners != nil {
+		return true, errors.New("a source serves only some listeners, but a user of the cluster may use all; " +
+			"keep the sources, or replace their key listeners by access rules")
 	}
 
 	rules, open := source.rulesOfAnyClient(name)

@@ -46,12 +46,15 @@ func TestACopiedACLDecidesAsTheFileDoes(t *testing.T) {
 }
 
 func TestAnACLIsNotCopiedIfRightsWouldChange(t *testing.T) {
+	const guests = "[[source]]\ntype = 'mosquitto'\nname = 'guests'\nlisteners = ['ws']\n" +
+		"allow-anonymous = true\nunlisted-users = 'anonymous'"
 	for _, c := range []struct{ user, acl, more, want string }{
 		{"alice", "pattern c/%c", "", "client IDs"},
 		{"alice", "pattern c/%c", clusterBelow, "true <nil>"},
 		{"alice", "pattern a", "default = 'allow'", "differ in their default"},
 		{"alice", "pattern a", clusterBelow + "default = 'allow'", "differ in their default"},
 		{"alice", "pattern a", "listeners = ['mqtts']", "serves only some listeners"},
+		{"alice", "pattern a", guests, "serves only some listeners"},
 		{"bob", "pattern a", "", "false <nil>"},
 	} {
 		got := fmt.Sprint(withACL(t, c.acl, c.more).CopyACL(c.user, &replicated.User{}))
