@@ -1,4 +1,4 @@
-package foxmq
+package nodeconfig
 
 import (
 	"strings"
@@ -6,15 +6,12 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-func settingFlags() *pflag.FlagSet {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	config.Bind(flags, new(Options))
-	return flags
-}
+func settingFlags() *pflag.FlagSet { return Bind(new(foxmq.Options)) }
 
 // hintFor returns the hint for a foxmq.toml that has a mistake.
 func hintFor(t *testing.T, text string) string {
