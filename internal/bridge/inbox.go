@@ -77,7 +77,7 @@ func (in *inbox) close() {
 func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error {
 	taken := time.Now()
 	commands := make([]command.Command, 0, len(messages))
-	fleeting := map[command.Command]time.Time{} // with the times of their arrival
+	fleeting := arrivals{}
 	for i := range messages {
 		var cmd *command.Import
 		convert := func() error { cmd = in.command(&messages[i]); return nil }
@@ -118,7 +118,7 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 				return ctx.Err()
 			}
 		}
-		if err := in.order(ctx, commands[:n]); err != nil {
+		if err := in.order(ctx, commands[:n], fleeting); err != nil {
 			return err
 		}
 		commands = commands[n:]
@@ -174,8 +174,8 @@ func (in *inbox) hasMemory() bool { return in.cfg.ShortOfMemory == nil || !in.cf
 
 // order submits imports and waits until they are applied. If the store of retained messages
 // is full, dead letters and copies of the remote broker's retained messages are dropped
-// without an error.
-func (in *inbox) order(ctx context.Context, imports []command.Command) error {
+// without an error. The last argument may be nil.
+func (in *inbox) order(ctx context.Context, imports []command.Command, fleeting arrivals) error {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
 	if in.closed {
@@ -188,7 +188,7 @@ func (in *inbox) order(ctx context.Context, imports []command.Command) error {
 		_ = in.cfg.Node.Do(func(m *replica.Machine) { before = m.Index() }) // fails only if the node has stopped
 	}
 
-	outcomes, err := in.cfg.Stream.Order(ctx, in.submitter(), imports...)
+	outcomes, err := in.submit(ctx, imports, fleeting)
 	for i, outcome := range outcomes {
 		cmd := imports[i].(*command.Import)
 		in.noteOffset(cmd, outcome)

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/limit"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -21,10 +23,26 @@ import (
 type stalling struct {
 	stalled bool
 	passed  []string
+
+	stream    Stream
+	overtaken []string // would be withheld if a stall came while they are ordered
 }
 
 func (s *stalling) PassOn(_ string, m command.Message)   { s.passed = append(s.passed, m.Topic) }
 func (s *stalling) StalledWithin(ago time.Duration) bool { return s.stalled || ago > time.Minute }
+
+func (s *stalling) OrderImports(
+	ctx context.Context, from fair.Key, overtaken func(command.Command) bool, imports ...command.Command,
+) ([]effect.Outcome, error) {
+	s.stalled = true
+	for _, cmd := range imports {
+		if overtaken(cmd) {
+			s.overtaken = append(s.overtaken, cmd.(*command.Import).Message.Topic)
+		}
+	}
+	s.stalled = false
+	return s.stream.Order(ctx, from, imports...)
+}
 
 func TestQoS0IsPassedOnDuringAStallAndNeverComesLater(t *testing.T) {
 	c := &cramped{machine: replica.New(1, limit.Defaults), header: command.Header{Incarnation: 1}}
@@ -36,7 +54,7 @@ func TestQoS0IsPassedOnDuringAStallAndNeverComesLater(t *testing.T) {
 	_, _ = c.Order(t.Context(), fair.Key{}, rise,
 		&command.SetBridges{Specs: []command.BridgeSpec{spec}}, &command.SteerBridge{Name: "b"})
 
-	node := &stalling{}
+	node := &stalling{stream: c}
 	b := &Bridges{cfg: Config{Cluster: "c", Stream: c, Node: c, Losses: &loss.Ledger{}, Log: zap.NewNop()}}
 	b.cfg.Passer = node
 	b.view.Store(c.machine.Bridges())
@@ -64,7 +82,7 @@ func TestQoS0IsPassedOnDuringAStallAndNeverComesLater(t *testing.T) {
 	if err := in.Take(t.Context(), append(batch, message("after", 0, false, 0))); err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(node.passed, c.delivered); got != "[plain] [qos1 kept after]" {
-		t.Errorf("passed on, and ordered: %s", got)
+	if got := fmt.Sprint(node.passed, c.delivered, node.overtaken); got != "[plain] [qos1 kept after] [after]" {
+		t.Errorf("passed on, ordered, and open to being overtaken: %s", got)
 	}
 }

@@ -193,7 +193,7 @@ func (in *inbox) Finish(ctx context.Context, asked []string, cluster string) err
 			})
 		}
 	}
-	if err := in.order(ctx, commands); err != nil {
+	if err := in.order(ctx, commands, nil); err != nil {
 		return err
 	}
 	in.ordering.Lock()

@@ -44,7 +44,8 @@ func (b *Broker) WithDeadline(ctx context.Context) context.Context {
 // adminCall receives the results of commands for which a caller waits.
 type adminCall struct {
 	timely.Call
-	read func(*effect.Result)
+	read      func(*effect.Result)
+	overtaken func(command.Command) bool // see Broker.OrderImports; may be nil
 }
 
 // newCall returns a call that submits in a sender's turn. If read is not nil, the apply goroutine
@@ -54,7 +55,7 @@ func (b *Broker) newCall(from fair.Key, read func(*effect.Result)) *adminCall {
 	call.Trust = b.appliedTrust
 	call.Submit = func(ctx context.Context, cmd command.Command) error {
 		b.markImport(cmd)
-		return b.config.Stream.Submit(ctx, from, cmd, b.tokenOf(call, cmd))
+		return b.config.Stream.Submit(ctx, from, cmd, call.tokenOf(cmd))
 	}
 	return call
 }

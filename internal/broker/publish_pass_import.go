@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"math"
 	"slices"
 	"time"
@@ -9,11 +10,11 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// With Config.StallDispatchPass, bridges pass on what they receive at QoS 0, as clients do. What was
-// on its way to the stream when the stall began is not delivered on this node, since it would come
-// after newer messages.
+// With Config.StallDispatchPass, bridges pass on what they receive at QoS 0, as clients do. What a
+// bridge reports as overtaken is not delivered on this node, since it would come after newer messages.
 
 // PassOn delivers a bridge's message at QoS 0 to this node's subscribers, in place of ordering it. The
 // argument from is the bridge's client id.
@@ -37,42 +38,46 @@ func (b *Broker) PassOn(from string, m command.Message) {
 // StalledWithin reports whether the node is stalled, or has passed messages on for that reason within
 // the given time.
 func (b *Broker) StalledWithin(ago time.Duration) bool {
-	return b.config.State.Stalled() || b.stalledAfter(b.elapsed()-int64(ago))
-}
-
-// stalledAfter takes a value of Broker.elapsed. It is always false without Config.StallDispatchPass.
-func (b *Broker) stalledAfter(at int64) bool {
 	last := b.lastStall.Load()
-	return last != 0 && last > at
+	return b.config.State.Stalled() || last != 0 && last > b.elapsed()-int64(ago)
 }
 
-// fleetingImport owns the token of an Import that a stall may overtake. An Import with a source is never
-// one, since the remote system gets an acknowledgement for it.
-type fleetingImport struct {
-	call      *adminCall
-	submitted int64 // a value of Broker.elapsed
+// OrderImports is Order for a bridge that passes messages on. When an Import is applied, the apply
+// goroutine asks overtaken whether newer messages may have been passed on. If so, this node's subscribers
+// do not get it.
+func (b *Broker) OrderImports(
+	ctx context.Context, from fair.Key, overtaken func(command.Command) bool, imports ...command.Command,
+) ([]effect.Outcome, error) {
+	call := b.newCall(from, nil)
+	call.overtaken = overtaken
+	return call.Order(ctx, imports...)
 }
 
-// tokenOf returns the token for one command of a call.
-func (b *Broker) tokenOf(call *adminCall, cmd command.Command) effect.Token {
-	if in, ok := cmd.(*command.Import); ok && b.config.StallDispatchPass && in.Source == "" && in.Message.QoS == 0 {
-		return effect.Token{Owner: &fleetingImport{call: call, submitted: b.elapsed()}}
+// waitingImport owns the token of a command of OrderImports.
+type waitingImport struct {
+	call *adminCall
+	cmd  command.Command
+}
+
+func (call *adminCall) tokenOf(cmd command.Command) effect.Token {
+	if call.overtaken == nil {
+		return effect.Token{Owner: call}
 	}
-	return effect.Token{Owner: call}
+	return effect.Token{Owner: &waitingImport{call: call, cmd: cmd}}
 }
 
-func (f *fleetingImport) applied(d *dispatcher, r *effect.Result) {
-	if d.broker.stalledAfter(f.submitted) {
-		d.effectsAfterStall(r)
+func (w *waitingImport) applied(d *dispatcher, r *effect.Result) {
+	if w.call.overtaken(w.cmd) {
+		d.effectsAsPassed(r)
 	} else {
 		d.effects(r, r.Effects)
 	}
-	f.call.finish(r)
+	w.call.finish(r)
 }
 
-// effectsAfterStall is dispatcher.effects for a command that has waited through a stall. It treats a
-// message at QoS 0 that is not retained as passed on.
-func (d *dispatcher) effectsAfterStall(r *effect.Result) {
+// effectsAsPassed is dispatcher.effects for a command that is overtaken. It treats a message at QoS 0
+// that is not retained as passed on.
+func (d *dispatcher) effectsAsPassed(r *effect.Result) {
 	own := ownEffect(r)
 	d.effects(r, r.Effects[:own])
 

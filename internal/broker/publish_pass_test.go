@@ -349,12 +349,18 @@ func TestAPassedMessageDoesNotOvertakeTheWillThatItRevokes(t *testing.T) {
 	})
 }
 
-func TestABridgesMessageIsPassedOnAndNoOlderOneFollows(t *testing.T) {
+func TestABridgesMessageIsPassedOnAndNoOvertakenOneFollows(t *testing.T) {
 	playPass(t, func(k *kit, _ *peer) {
 		clean, persistent := k.join("clean", mqtt.V311), k.withSession("persistent", "CONNACK 00")
 		clean.subscribe("lamp")
 		persistent.subscribe("lamp")
-		order := func(cmd command.Command) { _, _ = k.broker.Order(context.Background(), fair.Key{}, cmd) }
+		overtaken := func(cmd command.Command) bool {
+			in, ok := cmd.(*command.Import)
+			return ok && string(in.Message.Payload) == "on"
+		}
+		order := func(all ...command.Command) {
+			_, _ = k.broker.OrderImports(context.Background(), fair.Key{}, overtaken, all...)
+		}
 		lamp := func(payload string) command.Message { return command.Message{Topic: "lamp", Payload: []byte(payload)} }
 		order(&command.SetBridges{Specs: []command.BridgeSpec{{Name: "b", Config: "x"}}})
 		order(&command.SteerBridge{Name: "b"})
@@ -364,40 +370,16 @@ func TestABridgesMessageIsPassedOnAndNoOlderOneFollows(t *testing.T) {
 		order(&command.Import{Name: "b", Term: term, Message: lamp("before")})
 
 		k.stream.freeze()
-		go order(&command.Import{Name: "b", Term: term, Message: lamp("on")})
+		go order(&command.Import{Name: "b", Term: term, Message: lamp("on")},
+			&command.Import{Name: "b", Term: term, Message: lamp("acknowledged")})
 		time.Sleep(time.Second)
 		k.stream.stall()
 		k.broker.PassOn("bridge", lamp("off"))
 		k.stream.resume()
 
 		for _, p := range []*peer{clean, persistent} {
-			p.gets(`PUBLISH lamp "before"`, `PUBLISH lamp "off"`)
+			p.gets(`PUBLISH lamp "before"`, `PUBLISH lamp "off"`, `PUBLISH lamp "acknowledged"`)
 		}
-	})
-}
-
-func TestAnAcknowledgedImportOutlastsAStall(t *testing.T) {
-	playPass(t, func(k *kit, _ *peer) {
-		sub := k.join("sub", mqtt.V311)
-		sub.subscribe("lamp")
-		order := func(all ...command.Command) { _, _ = k.broker.Order(context.Background(), fair.Key{}, all...) }
-		order(&command.SetBridges{Specs: []command.BridgeSpec{{Name: "b", Config: "x"}}})
-		order(&command.SteerBridge{Name: "b"})
-
-		var term uint64
-		_ = k.stream.Do(func(m *replica.Machine) { term = m.Bridges().All[0].Term })
-		lamp := func(payload, source string) command.Command {
-			m := command.Message{Topic: "lamp", Payload: []byte(payload)}
-			return &command.Import{Name: "b", Term: term, Source: source, Message: m}
-		}
-
-		k.stream.freeze()
-		go order(lamp("fleeting", ""), lamp("acknowledged", "packets"))
-		time.Sleep(time.Second)
-		k.stream.stall()
-		k.broker.PassOn("bridge", command.Message{Topic: "lamp", Payload: []byte("newer")})
-		k.stream.resume()
-		sub.gets(`PUBLISH lamp "newer"`, `PUBLISH lamp "acknowledged"`)
 	})
 }
 
