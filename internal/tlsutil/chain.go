@@ -34,8 +34,10 @@ func ReadIssuers(file string, chain [][]byte, warn files.Warn) (issuers [][]byte
 	if err != nil {
 		return nil, nil //nolint:nilerr // only the other side must understand an intermediate
 	}
+
+	signsLast := func(c *x509.Certificate) bool { return last.CheckSignatureFrom(c) == nil }
 	for {
-		next := slices.IndexFunc(candidates, func(c *x509.Certificate) bool { return last.CheckSignatureFrom(c) == nil })
+		next := slices.IndexFunc(candidates, signsLast)
 		if next < 0 {
 			return issuers, nil
 		}

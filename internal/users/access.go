@@ -55,7 +55,7 @@ func (r *accessRule) parse() error {
 func CheckListenerNames(names []string) error {
 	for _, name := range names {
 		if !config.IsListenerName(name) {
-			return fmt.Errorf(`%.80q is not the name of a listener, such as "mqtts" or the name in a [[listener]]`, name)
+			return fmt.Errorf(`%.80q is not the name of a listener, such as "mqtts" or one in a [[listener]]`, name)
 		}
 	}
 	return nil

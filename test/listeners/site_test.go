@@ -79,9 +79,10 @@ func (s *site) issue(name string, key crypto.Signer, hosts ...string) tls.Certif
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	kit.Must(s, err)
 
-	s.writePEM(name+".pem", &pem.Block{Type: "CERTIFICATE", Bytes: der}, &pem.Block{Type: "PRIVATE KEY", Bytes: private})
+	certificate := &pem.Block{Type: "CERTIFICATE", Bytes: der}
+	s.writePEM(name+".pem", certificate, &pem.Block{Type: "PRIVATE KEY", Bytes: private})
 	if leaf.IsCA {
-		s.writePEM("ca.crt", &pem.Block{Type: "CERTIFICATE", Bytes: der})
+		s.writePEM("ca.crt", certificate)
 	}
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
