@@ -3,6 +3,9 @@
 //go:debug x509sslcertoverrideplatform=0
 //go:debug tlsdemote256ecc=0
 
+// Some appliances have certificates with a negative serial number, which Mosquitto accepts.
+//go:debug x509negativeserial=1
+
 // Command foxmq is an MQTT broker that runs as a cluster without a leader.
 //
 // This package only assembles the commands, and its tests type them as a user does. In internal/, the
