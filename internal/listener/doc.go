@@ -7,5 +7,12 @@
 // it is known. Some connections have a method ClientName, which returns the name in the client's
 // verified certificate; its result is valid after the first Read.
 //
+//	spec, config, addresses  which listeners there are, whether they are valid, and what they bind
+//	set*                     opening them, layer by layer, with their certificates
+//	certificates*, generated reading, choosing and making certificates
+//	tls*, proxy*, unix       the layers; the other transports have packages of their own
+//	refusals*, report        what operators see
+//
+// Set.Run starts the goroutines that reload certificates and serve WebSockets and QUIC.
 // The listeners are safe for concurrent use. Goroutines that a listener starts end with its Close.
 package listener

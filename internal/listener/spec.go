@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -225,4 +226,24 @@ func (c *Config) CheckNames() error {
 		}
 	}
 	return nil
+}
+
+// CheckDenials returns an error if a deny rule may be meant for a table whose name is spelled differently,
+// and so would keep nobody out. The arguments are the names in deny rules, and in all rules. An unknown
+// name alone is no error, since nodes with different listeners may share their rules.
+func (c *Config) CheckDenials(denied, named []string) error {
+	tables := container.Map(c.Tables, func(s Spec) string { return s.Name })
+	unknown := container.Find(denied, func(name string) bool {
+		_, ofFlags := kinds[name]
+		return !ofFlags && !slices.Contains(tables, name)
+	})
+	unnamed := container.Find(tables, func(name string) bool { return !slices.Contains(named, name) })
+	if unknown == "" || unnamed == "" {
+		return nil
+	}
+
+	err := fmt.Errorf("a deny rule names the unknown listener %q, and no rule names the listener %q", unknown, unnamed)
+	return hint.With(err,
+		`correct the name; if they are different listeners, add a last rule with action = "allow" and listeners = [%q]`,
+		unnamed)
 }

@@ -58,6 +58,8 @@ type Config struct {
 	Sources            *sources.Sources // nil if there are none; the caller closes them
 	Log                *zap.Logger      // the node's logger, without a name
 
+	CheckListeners func(denied, named []string) error // see users.Config
+
 	// Revoked reports whether a revocation list has the certificate of a listener's connection.
 	Revoked func(listener string, conn net.Conn) bool
 
@@ -96,6 +98,7 @@ func Open(c Config) (*Logins, error) {
 		EMQXTopics:      c.Topics.EMQX,
 		Sparkplug:       c.Topics.Sparkplug,
 		Log:             log,
+		CheckListeners:  c.CheckListeners,
 	})
 	if err != nil {
 		return nil, err

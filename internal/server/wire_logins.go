@@ -19,6 +19,7 @@ func (i *Instance) openLogins() error {
 	c.Topics = i.config.Topics
 	c.Sources = i.sources
 	c.Log = i.log
+	c.CheckListeners = new(i.config.Listeners).CheckDenials // a copy, since pinPorts changes the original
 
 	c.Revoked = func(listener string, conn net.Conn) bool { return i.listeners.Revoked(listener, conn) }
 	c.Level = func() uint64 { return i.node.Node().Level() }

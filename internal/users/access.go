@@ -101,6 +101,24 @@ func (s *Store) TrustsName(user string) bool {
 	})
 }
 
+func (s *Store) checkListeners(a *accounts) error {
+	if s.config.CheckListeners == nil {
+		return nil
+	}
+
+	var denied, named []string
+	for _, r := range a.access {
+		named = append(named, r.Listeners...)
+		if r.Action == "deny" {
+			denied = append(denied, r.Listeners...)
+		}
+	}
+	if err := s.config.CheckListeners(denied, named); err != nil {
+		return fmt.Errorf("%s: %w", s.config.UsersFile, err)
+	}
+	return nil
+}
+
 // AccessListeners returns the listeners that the access rules name, and those on which a rule trusts
 // clients from any network. Both lists are sorted.
 func (s *Store) AccessListeners() (named, trusted []string) {

@@ -37,6 +37,10 @@ type Config struct {
 	EMQXTopics      bool   // the broker translates the prefixes of EMQX before it asks for permissions
 	Sparkplug       bool   // the broker also asks about the birth that a certificate copies
 	Log             *zap.Logger
+
+	// CheckListeners gets the listeners that deny rules name, and those that any rule names. Its error
+	// refuses UsersFile. It may be nil.
+	CheckListeners func(denied, named []string) error
 }
 
 // Store has the users and their permissions. Run reloads them.
@@ -65,6 +69,9 @@ func Open(c Config) (*Store, error) {
 	s.files = []*files.ConfigFile{
 		files.NewUsersFile(c.UsersFile, s.log, func(data []byte) error {
 			a, err := parseAccounts(c.UsersFile, data)
+			if err == nil {
+				err = s.checkListeners(a)
+			}
 			if err == nil {
 				s.use(a, s.permissions.Load())
 			}
