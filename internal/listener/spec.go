@@ -242,8 +242,8 @@ func (c *Config) CheckDenials(denied, named []string) error {
 		return nil
 	}
 
-	err := fmt.Errorf("a deny rule names the unknown listener %q, and no rule names the listener %q", unknown, unnamed)
-	return hint.With(err,
-		`correct the name; if they are different listeners, add a last rule with action = "allow" and listeners = [%q]`,
-		unnamed)
+	// The remedy is part of the error, since a refused reload shows no hint.
+	return fmt.Errorf("a deny rule names the unknown listener %q, and no rule names the listener %q; "+
+		`correct the name, or, if %[1]q is a listener of another node, `+
+		`add a last rule with action = "allow" and listeners = [%[2]q]`, unknown, unnamed)
 }

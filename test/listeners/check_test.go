@@ -1,6 +1,7 @@
 package listeners
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -18,14 +19,15 @@ func TestCheckFindsMistakesAboutListeners(t *testing.T) {
 		open   = "[[source]]\ntype = 'mosquitto'\nallow-anonymous = true\nunlisted-users = 'anonymous'\nlisteners = ['a']"
 	)
 	for name, c := range map[string]struct{ settings, users, want string }{
-		"nothing":               {local + open, trust, ""},
-		"public trust":          {public, trust, "trusts everybody who reaches a listener"},
-		"public source":         {public + open, "", "allows everything to everybody who reaches a listener"},
-		"unknown rule":          {"", trust, "an access rule names a listener that this node does not have"},
-		"unknown source":        {open, "", "a user source names a listener that this node does not have"},
-		"misspelt denial":       {public, deny + "['b']", `the unknown listener "b", and no rule names the listener "a"`},
-		"another node's denial": {local, trust + "\n" + deny + "['b']", "that this node does not have"},
-		"one port":              {"mqtt-addr = '127.0.0.1:1'\n" + local, "", `listener "a" at 127.0.0.1:1 cannot both listen`},
+		"nothing":                     {local + open, trust, ""},
+		"public trust":                {public, trust, "trusts everybody who reaches a listener"},
+		"public source":               {public + open, "", "allows everything to everybody who reaches a listener"},
+		"unknown rule":                {"", trust, "an access rule names a listener that this node does not have"},
+		"unknown source":              {open, "", "a user source names a listener that this node does not have"},
+		"misspelt denial":             {public, deny + "['b']", `the unknown listener "b", and no rule names the listener "a"`},
+		"another node's denial":       {local, trust + "\n" + deny + "['b']", "that this node does not have"},
+		"denial of a flag's listener": {local, deny + "['mqtt']", ""},
+		"one port":                    {"mqtt-addr = '127.0.0.1:1'\n" + local, "", `listener "a" at 127.0.0.1:1 cannot both listen`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
@@ -36,14 +38,12 @@ func TestCheckFindsMistakesAboutListeners(t *testing.T) {
 
 			var said strings.Builder
 			o.Logger = slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			if err := o.Check(t.Context()); err != nil {
-				said.WriteString(err.Error())
+			err = o.Check(t.Context())
+			if (err != nil) != (name == "misspelt denial" || name == "one port") {
+				t.Errorf("the check returns %v", err)
 			}
 
-			got := said.String()
-			if strings.Contains(got, "unknown listener") != (name == "misspelt denial") {
-				t.Errorf("only a misspelt denial must refuse the rules: %s", got)
-			}
+			got := fmt.Sprint(&said, err)
 			if !strings.Contains(got, c.want) || c.want == "" && strings.Contains(got, "a listener") {
 				t.Errorf("got %s", got)
 			}
