@@ -19,15 +19,19 @@ func TestCheckFindsMistakesAboutListeners(t *testing.T) {
 		open   = "[[source]]\ntype = 'mosquitto'\nallow-anonymous = true\nunlisted-users = 'anonymous'\nlisteners = ['a']"
 	)
 	for name, c := range map[string]struct{ settings, users, want string }{
-		"nothing":                     {local + open, trust, ""},
-		"public trust":                {public, trust, "trusts everybody who reaches a listener"},
-		"public source":               {public + open, "", "allows everything to everybody who reaches a listener"},
-		"unknown rule":                {"", trust, "an access rule names a listener that this node does not have"},
-		"unknown source":              {open, "", "a user source names a listener that this node does not have"},
-		"misspelt denial":             {public, deny + "['b']", `the unknown listener "b", and no rule names the listener "a"`},
+		"nothing":        {local + open, trust, ""},
+		"public trust":   {public, trust, "trusts everybody who reaches a listener"},
+		"public source":  {public + open, "", "allows everything to everybody who reaches a listener"},
+		"unknown rule":   {"", trust, "an access rule names a listener that this node does not have"},
+		"unknown source": {open, "", "a user source names a listener that this node does not have"},
+		"misspelt denial": {
+			public, deny + "['b']", `the unknown listener "b", and no rule names the listener "a"`,
+		},
 		"another node's denial":       {local, trust + "\n" + deny + "['b']", "that this node does not have"},
 		"denial of a flag's listener": {local, deny + "['mqtt']", ""},
-		"one port":                    {"mqtt-addr = '127.0.0.1:1'\n" + local, "", `listener "a" at 127.0.0.1:1 cannot both listen`},
+		"one port": {
+			"mqtt-addr = '127.0.0.1:1'\n" + local, "", `listener "a" at 127.0.0.1:1 cannot both listen`,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
