@@ -67,6 +67,7 @@ type machine struct {
 	host    atomic.Pointer[node.Host]
 	cut     atomic.Bool
 	slow    atomic.Bool // it sends checkpoints to followers as on a very thin link
+	unsure  atomic.Bool // it does not tell followers whether it has kept its events, as after a start
 	erasure atomic.Uint64
 	lie     atomic.Pointer[lie]
 	offer   atomic.Pointer[[]byte] // what it answers to a request for a checkpoint
@@ -392,6 +393,9 @@ func (l liar) ServeFollower(ctx context.Context, f gossip.Follower, request []by
 	if offer := l.machine.offer.Load(); offer != nil && request[0] == transfer.AskCheckpoint {
 		_, err := answer.Write(*offer)
 		return err
+	}
+	if l.machine.unsure.Load() && request[0] == transfer.AskKept {
+		return errors.New("this member is catching up")
 	}
 	if l.machine.slow.Load() && (request[0] == transfer.AskCheckpoint || request[0] == transfer.AskSample) {
 		answer = slowWriter{answer}

@@ -10,6 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/foxmq/foxmq/internal/cluster/follower"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -191,6 +195,52 @@ func TestFollowerAheadOfMembersStartsAfresh(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A checkpoint replaces the events that show the loss, but not the history that they have led to.
+func TestFollowerInstallsNoCheckpointWhileItMayBeAhead(t *testing.T) {
+	run(t, 4, func(c *cluster) {
+		running, stopped := c.addFollower(), c.addFollower()
+		restore := c.snapshot()
+		running.works(stopped)
+		stop(stopped)
+
+		logs, seen := observer.New(zap.InfoLevel)
+		stopped.cfg.Logger = zap.New(zapcore.NewTee(stopped.cfg.Logger.Core(), logs))
+		for _, m := range c.members {
+			m.unsure.Store(true)
+		}
+		restore(false)
+		stopped.launch()
+		c.await("a checkpoint waits", func() bool { return seen.FilterMessageSnippet("checkpoint waits").Len() > 0 })
+
+		for _, m := range c.members[:2] {
+			time.Sleep(3 * time.Second)
+			c.check(errors.Join(running.ended(), stopped.ended()))
+			m.unsure.Store(false)
+		}
+		running.awaitEnd(node.ErrPast)
+		stopped.awaitEnd(node.ErrPast)
+	})
+}
+
+func TestUnsureMemberDoesNotKeepFollowerFromCheckpoint(t *testing.T) {
+	run(t, 4, func(c *cluster) {
+		f := c.addFollower()
+		f.stop()
+
+		// A purge leaves no feed or log that reaches back to the follower.
+		c.members[0].publish(15, 1)
+		for _, m := range c.members {
+			m.erasure.Store(m.node().Index())
+			c.await("the member has purged", func() bool { return m.erasure.Load() == 0 })
+		}
+
+		c.members[3].unsure.Store(true)
+		c.start(f)
+		f.awaitEnd(node.ErrInstalled)
+		f.works(c.members[0])
+	})
 }
 
 func TestFollowerIsAheadOfEventsThatHaveLeftTheFeeds(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/follower"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/node/relay"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -66,6 +67,21 @@ func (n *followerRole) hasEnoughLog(r *logReader) bool {
 	r.goal = cmp.Or(r.goal, n.relay.Highest())
 	reached := r.goal > 0 && n.Index() >= r.goal && r.pending > r.begin
 	return reached || n.lacksMemory.Load()
+}
+
+func (n *followerRole) mayInstall(ctx context.Context, state checkpoint.Records) error {
+	if err := n.checkFits(ctx, state); err != nil {
+		return err
+	}
+	if n.hasNothing() {
+		return nil
+	}
+	return n.losses.awaitRuledOut(ctx)
+}
+
+// hasNothing reports whether this follower has neither data nor events, so that it cannot be ahead.
+func (n *followerRole) hasNothing() bool {
+	return n.recovered.Empty && n.driverStatus.Load().Kept == 0
 }
 
 func (n *followerRole) makeRelay() {

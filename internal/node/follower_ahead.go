@@ -35,13 +35,22 @@ type losses struct {
 	node *Node
 	tips []chan []event.Tip // by slot, capacity 1: the member's newest events when it connected
 
-	mu      sync.Mutex
-	lostAt  []time.Time // by slot: when the member last admitted a loss; guarded by mu
-	awaited []bool      // by slot: the member has come back, and not answered yet; guarded by mu
+	mu        sync.Mutex
+	inquiries []inquiry // by slot; guarded by mu
 }
 
+// inquiry is what a member has said about its events.
+type inquiry struct {
+	lostAt   time.Time // when it last admitted a loss
+	kept     bool      // it has denied a loss since it last connected
+	awaited  bool      // it has connected, and not answered yet
+	returned bool      // it has connected more than once
+}
+
+func (q inquiry) lostLately() bool { return time.Since(q.lostAt) < lossCounts }
+
 func newLosses(n *Node) *losses {
-	l := &losses{node: n, lostAt: make([]time.Time, len(n.peers)), awaited: make([]bool, len(n.peers))}
+	l := &losses{node: n, inquiries: make([]inquiry, len(n.peers))}
 	for range n.peers {
 		l.tips = append(l.tips, make(chan []event.Tip, 1))
 	}
@@ -60,61 +69,93 @@ func (l *losses) connected(slot int, tips []event.Tip) {
 // watch asks a member whenever it has connected. It returns errAhead once more members have lost
 // events than may fork.
 func (l *losses) watch(ctx context.Context, slot int) error {
-	// The first connection raises no doubt: a start or a change of members is ordered around it.
-	for returned := false; ; returned = true {
+	var q inquiry
+	for ; ; q.returned = true {
 		select {
 		case <-ctx.Done():
 			return nil
 		case tips := <-l.tips[slot]:
-			l.setAwaited(slot, returned)
-			if l.hasLost(ctx, slot, tips) && l.record(slot) > l.node.ballots.Faults {
-				return errAhead
+			q.awaited, q.kept = true, false
+			l.record(slot, q)
+
+			lost, answered := l.ask(ctx, slot, tips)
+			q.awaited, q.kept = false, answered && !lost
+			if lost {
+				q.lostAt = time.Now()
 			}
-			l.setAwaited(slot, false)
+			l.record(slot, q)
+		}
+
+		if l.count(inquiry.lostLately) > l.node.ballots.Faults {
+			return errAhead
 		}
 	}
 }
 
-// hasLost asks a member until it knows the answer or disconnects.
-func (l *losses) hasLost(ctx context.Context, slot int, tips []event.Tip) bool {
+// ask asks a member until it knows the answer or disconnects.
+func (l *losses) ask(ctx context.Context, slot int, tips []event.Tip) (lost, answered bool) {
 	n := l.node
 	request := (&transfer.KeptRequest{Domains: n.domains(), Tips: tips}).Append(nil)
 	for {
 		answer, err := transfer.Short(ctx, n.transport, slot, request, 1)
 		if err == nil {
-			return len(answer) == 1 && answer[0] == transfer.Lost
+			return len(answer) == 1 && answer[0] == transfer.Lost, true
 		}
 		if !pace.Sleep(ctx, askSoonest) || !n.reaches(slot) {
-			return false
+			return false, false
 		}
 	}
 }
 
-// record notes a member's loss, and returns how many members have had one lately.
-func (l *losses) record(slot int) int {
+func (l *losses) record(slot int, q inquiry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lostAt[slot] = time.Now()
-	return container.Count(l.lostAt, func(at time.Time) bool { return time.Since(at) < lossCounts })
+	l.inquiries[slot] = q
 }
 
-func (l *losses) setAwaited(slot int, awaited bool) {
+func (l *losses) count(counts func(inquiry) bool) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.awaited[slot] = awaited
+	return container.Count(l.inquiries, counts)
 }
 
-// possible returns how many members have had a loss lately, or may be about to admit one.
-func (l *losses) possible() (count int) {
+// possible returns how many members have had a loss lately, or may be about to admit one. A first
+// connection does not delay readiness: a start or a change of members is ordered around it.
+func (l *losses) possible() int {
+	return l.count(func(q inquiry) bool { return q.lostLately() || q.awaited && q.returned })
+}
+
+// ruledOut reports whether a correct member has kept its events, and those that may have lost some
+// can all be faulty. The answer of a member that has disconnected since does not count.
+func (l *losses) ruledOut(faults int, reaches func(slot int) bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	for slot, at := range l.lostAt {
-		if l.awaited[slot] || time.Since(at) < lossCounts {
-			count++
+	var kept, doubtful int
+	for slot, q := range l.inquiries {
+		switch {
+		case q.lostLately() || q.awaited:
+			doubtful++
+		case q.kept && reaches(slot):
+			kept++
 		}
 	}
-	return count
+	return kept > faults && doubtful <= faults
+}
+
+// awaitRuledOut waits until a checkpoint may be installed. A checkpoint replaces the events that
+// show a loss, but not the history that they have led to.
+func (l *losses) awaitRuledOut(ctx context.Context) error {
+	n := l.node
+	for first := true; !l.ruledOut(n.ballots.Faults, n.reaches); first = false {
+		if first {
+			n.cfg.Logger.Info("the checkpoint waits until the members confirm that they have kept their events")
+		}
+		if !pace.Sleep(ctx, askSoonest) {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
 }
 
 // domains returns the domains of all epochs up to the current one.

@@ -88,7 +88,7 @@ func (*followerRole) transitionsPause() time.Duration { return 24 * time.Hour }
 func (n *followerRole) leaveEpoch(transitions []epoch.Link) error {
 	// A recovery ignores followers, so this one may have applied what the members have lost.
 	recovered := slices.ContainsFunc(transitions, func(l epoch.Link) bool { return l.Change == nil })
-	if recovered && (!n.recovered.Empty || n.driverStatus.Load().Kept > 0) {
+	if recovered && !n.hasNothing() {
 		n.fail(ErrPast)
 		return nil
 	}

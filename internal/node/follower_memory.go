@@ -29,7 +29,7 @@ const (
 	largeStatePause = 10 * time.Minute
 )
 
-// shortage is a flag that watchMemory and mayInstall each set and clear for their own cause.
+// shortage is a flag that watchMemory and checkFits each set and clear for their own cause.
 type shortage struct{ causes atomic.Int32 }
 
 // Load reports whether any cause lasts.
@@ -53,9 +53,9 @@ func (n *followerRole) watchMemory(ctx context.Context) error {
 	return nil
 }
 
-// mayInstall refuses a state that could not be loaded, or else every start would fail. It returns
+// checkFits refuses a state that could not be loaded, or else every start would fail. It returns
 // that error only when it is time for another try.
-func (n *followerRole) mayInstall(ctx context.Context, state checkpoint.Records) error {
+func (n *followerRole) checkFits(ctx context.Context, state checkpoint.Records) error {
 	limit := n.cfg.Memory.Limit().Bytes
 	if limit == 0 {
 		return nil

@@ -33,7 +33,8 @@ type intake interface {
 	lost(s driver.State, pending uint64) bool
 	// hasEnoughLog reports whether to stop reading a peer's log, although the node makes no events.
 	hasEnoughLog(r *logReader) bool
-	// mayInstall returns an error if the node must not start from this certified state.
+	// mayInstall returns an error if the node must not start from this certified state. A follower
+	// may wait until it knows.
 	mayInstall(ctx context.Context, state checkpoint.Records) error
 	// transitionsPause returns when to ask a peer again for transitions, unless there is a sign of
 	// one.
