@@ -2,13 +2,10 @@ package migrate
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/listener"
@@ -24,6 +21,7 @@ type endpoint struct {
 	login    login
 	protocol string // the kind that it has or would have over TCP; "" if FoxMQ lacks it
 	limit    option // max_connections, if that is a limit
+	onlyIPv4 bool   // socket_domain says so
 }
 
 // addListeners translates the listeners, and who may use each.
@@ -43,6 +41,7 @@ func (t *translation) addListeners() {
 		})
 		t.listeners, t.unnamed = slices.Insert(t.listeners, 0, &first), nil
 	}
+	t.addImpliedListener()
 
 	shared := section{t.global.take("password_file"), t.global.take("acl_file"), t.global.take("allow_anonymous")}
 	var all []*endpoint
@@ -50,6 +49,7 @@ func (t *translation) addListeners() {
 		*s = slices.DeleteFunc(slices.Concat(shared, *s), func(o option) bool { return o.name == "" })
 		all = append(all, t.takeListener(s, local))
 	}
+	t.addIPv6ToWebSockets(all)
 
 	kept := t.choose(all)
 	if len(kept) == 0 {
@@ -59,6 +59,25 @@ func (t *translation) addListeners() {
 	t.placeListeners(kept)
 	t.addConnectionLimit(kept)
 	t.addLogins(kept)
+}
+
+// addImpliedListener adds the listener that Mosquitto opens for options above all others. If another
+// listener has that port, Mosquitto does not start, and the options are reported as misplaced.
+func (t *translation) addImpliedListener() {
+	hasPort := func(s *section) bool {
+		return slices.ContainsFunc(*s, func(o option) bool {
+			return o.name == "listener" && strings.Fields(o.value)[0] == "1883"
+		})
+	}
+	i := slices.IndexFunc(t.unnamed, func(o option) bool { return impliesListener(o.name + "=" + o.value) })
+	if i < 0 || slices.ContainsFunc(t.listeners, hasPort) {
+		return
+	}
+
+	cause := t.unnamed[i]
+	t.note(cause, "it follows no listener, so it gets one on port 1883, as in Mosquitto")
+	implied := append(t.unnamed, option{cause.label, "listener", "1883"})
+	t.listeners, t.unnamed = append(t.listeners, &implied), nil
 }
 
 // choose returns the listeners that can be imported, the main one first.
@@ -134,71 +153,6 @@ func (t *translation) takeListener(s *section, local bool) *endpoint {
 	l.Kind = l.protocol
 	t.takeAddress(l)
 	return l
-}
-
-func (t *translation) takeAddress(l *endpoint) {
-	words := append(strings.Fields(l.line.value), "")
-	port, host := words[0], words[1] // Mosquitto ignores further words
-	_, err := strconv.ParseUint(port, 10, 16)
-	valid := port == "0" && host != "" || port[0] != '0' && (host == "" || isHost(host))
-	t.want(err == nil && valid, l.line,
-		"want a port up to 65535 and an optional host without brackets, or 0 and a socket's path")
-
-	domain := l.options.take("socket_domain")
-	t.want(slices.Contains([]string{"", "ipv4", "ipv6"}, domain.value), domain, "want ipv4 or ipv6")
-
-	if port == "0" {
-		l.Kind = listener.Unix
-		l.Address = abs(host)
-		return
-	}
-	if l.protocol == listener.WebSockets || l.protocol == listener.SecureWebSockets {
-		host = t.replaceInterface(l.line, host)
-	}
-	l.Address = net.JoinHostPort(t.hostIn(domain, host), port)
-}
-
-// replaceInterface returns the first address of a network interface, if a host is the name of one.
-// Mosquitto's library for WebSockets takes such names.
-func (t *translation) replaceInterface(line option, host string) string {
-	found, err := net.InterfaceByName(host)
-	if err != nil {
-		return host
-	}
-
-	addresses, _ := found.Addrs() // none after an error
-	for _, address := range addresses {
-		if network, ok := address.(*net.IPNet); ok && !network.IP.IsLinkLocalUnicast() {
-			t.note(line, "the interface is replaced by its address "+network.IP.String())
-			return network.IP.String()
-		}
-	}
-	return host
-}
-
-// hostIn narrows a listener's host to the IP version of the option socket_domain, which may be unset.
-func (t *translation) hostIn(domain option, host string) string {
-	known := map[string]map[string]string{
-		"ipv4": {"": "0.0.0.0", "localhost": "127.0.0.1"},
-		"ipv6": {"": "::", "localhost": "::1"},
-	}[domain.value]
-	if known == nil || net.ParseIP(host) != nil || strings.Contains(host, "%") {
-		return host
-	}
-	if ip, ok := known[host]; ok {
-		return ip
-	}
-
-	network := strings.Replace(domain.value, "v", "", 1)
-	found, err := net.DefaultResolver.LookupNetIP(context.Background(), network, host)
-	if err != nil {
-		t.note(domain, "the listener's host has no such address here, so FoxMQ binds all that it has")
-		return host
-	}
-
-	ip := found[0].Unmap().String()
-	t.note(domain, "the listener's host is replaced by its address "+ip)
-	return ip
 }
 
 func (t *translation) takeTLS(l *endpoint) {

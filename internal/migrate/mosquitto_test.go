@@ -52,7 +52,7 @@ func TestUnenforceableOptionStopsTheImport(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"listener 1\nprotocol mqttsn", "certfile c\nlistener 8883", "connection b\ntopic a",
+		"listener 1\nprotocol mqttsn", "certfile c\nlistener 1883", "connection b\ntopic a",
 		"listener 1\nport 2\ncertfile c", bridge + bridge,
 	} {
 		if _, err := translate(t, text); err == nil {
@@ -125,7 +125,14 @@ func TestDifferencesAreReported(t *testing.T) {
 		{"listener 1\nlistener 2\nmax_connections 3", "max-connections = 3\nname = 'mqtt-2'", "left out"},
 		{"listener 1\nmax_connections 100000\nlistener 2\nmax_connections 3", "connections = 100003\n", "left out"},
 		{"listener 1\nmax_connections 150000\nlistener 2", "max-connections = 250000\n", "left out"},
-		{"max_connections 3\nlistener 1", "follows no listener", "max-connections"},
+		{"max_connections 3\nlistener 1883", "ignored, since it follows no listener", "max-connections"},
+		{"max_connections -1\nlistener 1", "ignored, since it follows no listener", "1883"},
+		{"max_connections 3\nlistener 1", "':1883'\nkind = 'mqtt'\nmax-connections = 3\n", "ignored"},
+		{"socket_domain ipv4\nlistener 1", "address = '0.0.0.0:1883'", "ignored"},
+		{"certfile c\nlistener 1", "mqtts-addr = ':1883'", "ignored"},
+		{"listener 1 0.0.0.0\nprotocol websockets", "websockets-addr = ':1'", "exact-addresses"},
+		{"listener 1 0.0.0.0\nprotocol websockets\nsocket_domain ipv4", "'0.0.0.0:1'", "IPv6"},
+		{"listener 1 0.0.0.0\nprotocol websockets\nlistener 1 ::", "'0.0.0.0:1'", "left out"},
 		{"listener 1 127.0.0.1\nlistener 1 192.0.2.1", "mqtt-addr = '192.0.2.1:1'", "left out"},
 		{"listener 0 s", "mqtt-addr = 'off'", "left out"},
 		{"listener 1\nacl_file a", "nobody can log in", "unlisted-users"},
