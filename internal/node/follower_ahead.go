@@ -42,7 +42,7 @@ type losses struct {
 // inquiry is what a member has said about its events.
 type inquiry struct {
 	lostAt   time.Time // when it last admitted a loss
-	kept     bool      // it has denied a loss since it last connected
+	answered bool      // since it last connected
 	awaited  bool      // it has connected, and not answered yet
 	returned bool      // it has connected more than once
 }
@@ -75,11 +75,11 @@ func (l *losses) watch(ctx context.Context, slot int) error {
 		case <-ctx.Done():
 			return nil
 		case tips := <-l.tips[slot]:
-			q.awaited, q.kept = true, false
+			q.awaited, q.answered = true, false
 			l.record(slot, q)
 
 			lost, answered := l.ask(ctx, slot, tips)
-			q.awaited, q.kept = false, answered && !lost
+			q.awaited, q.answered = false, answered
 			if lost {
 				q.lostAt = time.Now()
 			}
@@ -101,10 +101,16 @@ func (l *losses) ask(ctx context.Context, slot int, tips []event.Tip) (lost, ans
 		if err == nil {
 			return len(answer) == 1 && answer[0] == transfer.Lost, true
 		}
-		if !pace.Sleep(ctx, askSoonest) || !n.reaches(slot) {
+		if !pace.Sleep(ctx, askSoonest) || !l.isConnected(slot) {
 			return false, false
 		}
 	}
+}
+
+// isConnected asks the transport, since the loop's status lags while the disk is slow.
+func (l *losses) isConnected(slot int) bool {
+	_, connected := l.node.transport.Link(slot)
+	return connected
 }
 
 func (l *losses) record(slot int, q inquiry) {
@@ -125,9 +131,9 @@ func (l *losses) possible() int {
 	return l.count(func(q inquiry) bool { return q.lostLately() || q.awaited && q.returned })
 }
 
-// ruledOut reports whether a correct member has kept its events, and those that may have lost some
-// can all be faulty. The answer of a member that has disconnected since does not count.
-func (l *losses) ruledOut(faults int, reaches func(slot int) bool) bool {
+// ruledOut reports whether a correct member has lost no events lately, and those that may have can
+// all be faulty. The answer of a member that has disconnected since does not count.
+func (l *losses) ruledOut(faults int, isConnected func(slot int) bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -136,7 +142,7 @@ func (l *losses) ruledOut(faults int, reaches func(slot int) bool) bool {
 		switch {
 		case q.lostLately() || q.awaited:
 			doubtful++
-		case q.kept && reaches(slot):
+		case q.answered && isConnected(slot):
 			kept++
 		}
 	}
@@ -147,7 +153,7 @@ func (l *losses) ruledOut(faults int, reaches func(slot int) bool) bool {
 // show a loss, but not the history that they have led to.
 func (l *losses) awaitRuledOut(ctx context.Context) error {
 	n := l.node
-	for first := true; !l.ruledOut(n.ballots.Faults, n.reaches); first = false {
+	for first := true; !l.ruledOut(n.ballots.Faults, l.isConnected); first = false {
 		if first {
 			n.cfg.Logger.Info("the checkpoint waits until the members confirm that they have kept their events")
 		}

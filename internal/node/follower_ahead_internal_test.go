@@ -8,10 +8,10 @@ import (
 func TestLossIsRuledOutByAnswersOfConnectedMembers(t *testing.T) {
 	var (
 		silent  = inquiry{}
-		kept    = inquiry{kept: true}
+		kept    = inquiry{answered: true}
 		awaited = inquiry{awaited: true}
-		lost    = inquiry{lostAt: time.Now()}
-		mended  = inquiry{lostAt: time.Now().Add(-lossCounts), kept: true}
+		lost    = inquiry{answered: true, lostAt: time.Now()}
+		earlier = inquiry{answered: true, lostAt: time.Now().Add(-lossCounts)}
 	)
 
 	for _, c := range []struct {
@@ -22,7 +22,7 @@ func TestLossIsRuledOutByAnswersOfConnectedMembers(t *testing.T) {
 	}{
 		{"one liar", []inquiry{kept, kept, kept, lost}, 4, true},
 		{"one unsure, one down", []inquiry{kept, kept, awaited, silent}, 3, true},
-		{"losses long ago", []inquiry{mended, mended, mended, mended}, 4, true},
+		{"losses long ago", []inquiry{earlier, earlier, earlier, earlier}, 4, true},
 		{"two in doubt", []inquiry{kept, kept, awaited, lost}, 4, false},
 		{"only a liar may have answered", []inquiry{kept, silent, silent, silent}, 1, false},
 		{"cut off before any answer", []inquiry{silent, silent, silent, silent}, 0, false},
