@@ -69,7 +69,13 @@ func (t *translation) addImpliedListener() {
 			return o.name == "listener" && strings.Fields(o.value)[0] == "1883"
 		})
 	}
-	i := slices.IndexFunc(t.unnamed, func(o option) bool { return impliesListener(o.name + "=" + o.value) })
+
+	// The last value of each option counts.
+	values := map[string]string{}
+	for _, o := range t.unnamed {
+		values[o.name] = o.value
+	}
+	i := slices.IndexFunc(t.unnamed, func(o option) bool { return impliesListener(o.name + "=" + values[o.name]) })
 	if i < 0 || slices.ContainsFunc(t.listeners, hasPort) {
 		return
 	}
