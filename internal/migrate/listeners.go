@@ -70,17 +70,11 @@ func (t *translation) addImpliedListener() {
 		})
 	}
 
-	// The last value of each option counts.
-	values := map[string]string{}
-	for _, o := range t.unnamed {
-		values[o.name] = o.value
-	}
-	i := slices.IndexFunc(t.unnamed, func(o option) bool { return impliesListener(o.name + "=" + values[o.name]) })
-	if i < 0 || slices.ContainsFunc(t.listeners, hasPort) {
+	cause := t.unnamed.findInForce(impliesListener)
+	if cause.name == "" || slices.ContainsFunc(t.listeners, hasPort) {
 		return
 	}
 
-	cause := t.unnamed[i]
 	t.note(cause, "it follows no listener, so it gets one on port 1883, as in Mosquitto")
 	implied := append(t.unnamed, option{cause.label, "listener", "1883"})
 	t.listeners, t.unnamed = append(t.listeners, &implied), nil

@@ -45,7 +45,7 @@ var (
 	// impliesListener matches NAME=VALUE for which Mosquitto opens its default listener.
 	impliesListener = anyOf(`
 		(socket_domain bind_interface mount_point (ca|cert|key|crl)file capath psk_hint password_file)=.*
-		(require_certificate use_.*)=true protocol=websockets max(imum)?_qos=[01] max_connections=\d+`)
+		(require_certificate use_.*)=true protocol=websockets max_qos=[01] max_connections=\d+`)
 
 	// harmless matches NAME=VALUE where leaving the option out gives nobody access. An unknown
 	// option is not harmless.

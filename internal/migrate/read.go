@@ -31,6 +31,20 @@ func (s *section) take(names ...string) (last option) {
 	return last
 }
 
+// findInForce returns an option whose NAME=VALUE matches and that no later line overrides, or the
+// zero option.
+func (s *section) findInForce(matches func(string) bool) option {
+	seen := map[string]bool{}
+	for _, o := range slices.Backward(*s) {
+		name := strings.Replace(o.name, "maximum_qos", "max_qos", 1)
+		if !seen[name] && matches(name+"="+o.value) {
+			return o
+		}
+		seen[name] = true
+	}
+	return option{}
+}
+
 // read sorts a file's options into sections. As in Mosquitto, each file begins at the default
 // listener, and includes do not nest.
 func (t *translation) read(path string, included bool) error {
