@@ -3,12 +3,12 @@ package listener
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -228,22 +228,22 @@ func (c *Config) CheckNames() error {
 	return nil
 }
 
-// CheckDenials returns an error if a deny rule may be meant for a table whose name is spelled differently,
-// and so would keep nobody out. The arguments are the names in deny rules, and in all rules. An unknown
-// name alone is no error, since nodes with different listeners may share their rules.
-func (c *Config) CheckDenials(denied, named []string) error {
-	tables := container.Map(c.Tables, func(s Spec) string { return s.Name })
-	unknown := container.Find(denied, func(name string) bool {
-		_, ofFlags := kinds[name]
-		return !ofFlags && !slices.Contains(tables, name)
-	})
-	unnamed := container.Find(tables, func(name string) bool { return !slices.Contains(named, name) })
-	if unknown == "" || unnamed == "" {
-		return nil
+// CheckDenials returns an error if a deny rule may be misspelt, and so keep nobody out. The arguments
+// are the names in deny rules, and in the other rules. Those confirm a name that this node lacks,
+// since nodes with different listeners may share their rules.
+func (c *Config) CheckDenials(denied, allowed []string) error {
+	known := slices.Sorted(maps.Keys(kinds))
+	for _, table := range c.Tables {
+		known = append(known, table.Name)
 	}
 
-	// The remedy is part of the error, since a refused reload shows no hint.
-	return fmt.Errorf("a deny rule names the unknown listener %q, and no rule names the listener %q; "+
-		`correct the name, or, if %[1]q is a listener of another node, `+
-		`add a last rule with action = "allow" and listeners = [%[2]q]`, unknown, unnamed)
+	for _, name := range denied {
+		if !slices.Contains(known, name) && !slices.Contains(allowed, name) {
+			// The remedy is part of the error, since a refused reload shows no hint.
+			return fmt.Errorf("a deny rule names the unknown listener %q; use one of %s, or, if it is a listener "+
+				`of another node, add a last rule with action = "allow" and listeners = [%[1]q]`,
+				name, strings.Join(known, ", "))
+		}
+	}
+	return nil
 }

@@ -58,7 +58,7 @@ type Config struct {
 	Sources            *sources.Sources // nil if there are none; the caller closes them
 	Log                *zap.Logger      // the node's logger, without a name
 
-	CheckListeners func(denied, named []string) error // see users.Config
+	CheckListeners func(denied, allowed []string) error // see users.Config
 
 	// Revoked reports whether a revocation list has the certificate of a listener's connection.
 	Revoked func(listener string, conn net.Conn) bool

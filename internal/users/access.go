@@ -106,14 +106,15 @@ func (s *Store) checkListeners(a *accounts) error {
 		return nil
 	}
 
-	var denied, named []string
+	var denied, allowed []string
 	for _, r := range a.access {
-		named = append(named, r.Listeners...)
 		if r.Action == "deny" {
 			denied = append(denied, r.Listeners...)
+		} else {
+			allowed = append(allowed, r.Listeners...)
 		}
 	}
-	if err := s.config.CheckListeners(denied, named); err != nil {
+	if err := s.config.CheckListeners(denied, allowed); err != nil {
 		return fmt.Errorf("%s: %w", s.config.UsersFile, err)
 	}
 	return nil

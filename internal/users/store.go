@@ -38,9 +38,9 @@ type Config struct {
 	Sparkplug       bool   // the broker also asks about the birth that a certificate copies
 	Log             *zap.Logger
 
-	// CheckListeners gets the listeners that deny rules name, and those that any rule names. Its error
-	// refuses UsersFile. It may be nil.
-	CheckListeners func(denied, named []string) error
+	// CheckListeners gets the listeners that deny rules name, and those that other rules name. Its
+	// error refuses UsersFile. It may be nil.
+	CheckListeners func(denied, allowed []string) error
 }
 
 // Store has the users and their permissions. Run reloads them.
