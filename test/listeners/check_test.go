@@ -28,6 +28,8 @@ func TestCheckFindsMistakesAboutListeners(t *testing.T) {
 		"misspelt denial":       {local, trust + "\n" + deny + "['b']", `the unknown listener "b"; use one of`},
 		"guessed denial":        {"", deny + "['websockets']", "ws, wss"},
 		"another node's denial": {local, deny + "['b']\n" + allow + "['b']", "that this node does not have"},
+
+		"denial of a flag's listener": {local, deny + "['mqtt']", ""},
 		"one port": {
 			"mqtt-addr = '127.0.0.1:1'\n" + local, "", `listener "a" at 127.0.0.1:1 cannot both listen`,
 		},
