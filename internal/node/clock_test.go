@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -230,4 +231,53 @@ func TestWrongClockShows(t *testing.T) {
 			})
 		}
 	})
+}
+
+// backdating is a consumer that counts the results whose time is before that in their token.
+type backdating struct{ applied, early atomic.Int64 }
+
+func (*backdating) Restored(*replica.Machine) {}
+
+func (b *backdating) Applied(results []effect.Result) {
+	for i := range results {
+		if submitted, ok := results[i].Token.Owner.(*int64); ok {
+			if results[i].Time < *submitted {
+				b.early.Add(1)
+			}
+			b.applied.Add(1)
+		}
+	}
+}
+
+// Otherwise a delay would end early, by as long as the node had paused after it read its clock.
+func TestNoTransactionHasATimeBeforeItsSubmission(t *testing.T) {
+	t.Parallel()
+	began := time.Now()
+	var reading atomic.Int64
+	pausing := clock.New(clock.Config{Steady: func() int64 {
+		now := int64(time.Since(began))
+		reading.Store(now)
+		time.Sleep(time.Millisecond)
+		return now
+	}})
+	base := pausing.Now() - reading.Load()
+
+	c := newCluster(t, 1, func(_ int, cfg *node.Config) { cfg.Clock = pausing })
+	var seen backdating
+	c.members[0].consumer = &seen
+	c.start(0)
+
+	const count = 200
+	for range count {
+		token := effect.Token{Owner: new(base + int64(time.Since(began)))}
+		if err := c.members[0].node.Pool().Submit(t.Context(), fair.Key{}, &command.Tick{}, token); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Millisecond)
+	}
+
+	eventually(t, "all is applied", func() bool { return seen.applied.Load() == count })
+	if early := seen.early.Load(); early > 0 {
+		t.Errorf("%d of %d transactions have an earlier time", early, count)
+	}
 }

@@ -96,6 +96,7 @@ func (l *loop) config() driver.Config {
 		Sign:      n.sign,
 		Coin:      coin,
 		Ahead:     n.cfg.Clock.Ahead,
+		Filled:    n.cfg.Now,
 		Link:      l.link,
 		Engine:    consensus.Config{SnapshotEvery: snapshotEvery, Alone: true},
 		Policy:    n.cfg.Policy,

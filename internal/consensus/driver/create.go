@@ -317,6 +317,9 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 	if d.hasPayload() {
 		e.Payload = d.cfg.Source.Fill(nil, Incarnation(d.cfg.Epoch, c.first), d.payloadLimit())
 		learned = max(learned, c.submitted)
+		if d.cfg.Filled != nil {
+			learned = max(learned, d.cfg.Filled())
+		}
 	}
 
 	if d.cfg.Ahead != nil {

@@ -94,6 +94,10 @@ type Config struct {
 	// they can follow the cluster's time without a clock step. The result must never decrease. Nil
 	// means 0.
 	Ahead func() int64
+	// Filled returns the time, by this node's clock, at which Source.Fill has just returned. A Source
+	// that other goroutines add to needs it, since it may hand out transactions that are newer than
+	// the last call of Submitted. If Filled is nil, that call gives their time.
+	Filled func() int64
 	// Link returns the transport's measurements of a connected peer. If it is nil, there are none.
 	Link func(peer int) Link
 
