@@ -123,15 +123,19 @@ func TestWhatRedisHasLostAndTheHistoryLacksIsReported(t *testing.T) {
 	redis.Do("SAVE")
 	s.say("out/orders", strings.Repeat("x", 2<<20)) // it fills a segment
 	sent := s.awaitPosition().Place
+
+	s.Stop(0)
+	redis.Stop()
+	redis.Crash()
+	s.Restart(0)
+	s.WaitReady(0)
+
+	// This comes after the restart, because replaying the log writes the history again.
 	s.Nodes[0].Await("the history to be deleted", func() bool {
 		bytes, known := s.Metrics(0)["history_bytes"]
 		return known && bytes < 1<<20
 	})
-
-	s.Stop(0)
-	redis.Crash()
-	s.Restart(0)
-	s.WaitReady(0)
+	redis.Start()
 	s.say("out/orders", "3")
 	s.await("b", "the loss", func(b *bridge.Bridge) bool {
 		return b.Lost != nil && b.Lost.Last < sent && strings.Contains(b.Problem, "has lost messages")
