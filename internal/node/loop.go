@@ -167,10 +167,7 @@ func (l *loop) readInputs() {
 	// While applier or disk are far behind, the mailboxes fill up, and flow control slows the peers.
 	if !l.node.backlog.Full() && !l.node.awaitsDisk() {
 		for peer, box := range l.node.peers {
-			for range len(box.mail) {
-				l.work.mail++
-				l.handleMail(peer, <-box.mail, now)
-			}
+			now = l.readMail(peer, box, now)
 		}
 	}
 
@@ -181,6 +178,22 @@ func (l *loop) readInputs() {
 	if next := l.driver.NextTick(); next != 0 && next <= now {
 		l.driver.Tick(now)
 	}
+}
+
+// readMail handles what is in a peer's mailbox, and returns the latest reading of the clock.
+func (l *loop) readMail(peer int, box *mailbox, now int64) int64 {
+	count := len(box.mail)
+	if count == 0 {
+		return now
+	}
+
+	// Mail may have come since the last reading, and an event must not be dated before its arrival.
+	now = l.node.cfg.Now()
+	for range count {
+		l.work.mail++
+		l.handleMail(peer, <-box.mail, now)
+	}
+	return now
 }
 
 // updateHold passes the result of mustHold to the driver.

@@ -25,7 +25,6 @@ type creator struct {
 	unseenMatters bool      // one of these events has transactions or is a witness
 	changed       bool      // events were inserted since plan last checked for an urgent reason to create an event
 	echoRound     int64     // highest round in which an own event sees witnesses of a supermajority
-	submitted     int64     // when the latest transaction was submitted, by this node's clock
 
 	// These fields belong to Driver.linger. Times are in the driver's own time.
 	opening    int64 // the latest round that an own event could open, that is, be this node's witness of
@@ -302,7 +301,7 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 		e.BirthRound = max(e.BirthRound-1, d.engine.Ancient())
 	}
 
-	learned := int64(0) // when the newest parent or transaction arrived, by this node's clock
+	learned := int64(0) // when the newest parent arrived, or the payload was taken, by this node's clock
 	if c.own != nil {
 		e.Parents = append(e.Parents, c.ownEvent.AsParent())
 		e.Time = c.ownEvent.Time + 1
@@ -316,10 +315,7 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 
 	if d.hasPayload() {
 		e.Payload = d.cfg.Source.Fill(nil, Incarnation(d.cfg.Epoch, c.first), d.payloadLimit())
-		learned = max(learned, c.submitted)
-		if d.cfg.Filled != nil {
-			learned = max(learned, d.cfg.Filled())
-		}
+		learned = max(learned, d.filledAt())
 	}
 
 	if d.cfg.Ahead != nil {
@@ -330,6 +326,14 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 		e.Coin = d.cfg.Coin()
 	}
 	return e
+}
+
+// filledAt returns the time at which Source.Fill has just returned.
+func (d *Driver) filledAt() int64 {
+	if d.cfg.Filled == nil {
+		return d.wall
+	}
+	return d.cfg.Filled()
 }
 
 // seal computes an own event's ID and signs it.

@@ -96,7 +96,7 @@ type Config struct {
 	Ahead func() int64
 	// Filled returns the time, by this node's clock, at which Source.Fill has just returned. A Source
 	// that other goroutines add to needs it, since it may hand out transactions that are newer than
-	// the last call of Submitted. If Filled is nil, that call gives their time.
+	// the time that was last passed to the driver. If Filled is nil, that time is used.
 	Filled func() int64
 	// Link returns the transport's measurements of a connected peer. If it is nil, there are none.
 	Link func(peer int) Link
@@ -447,7 +447,6 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 // Submitted tells the driver that the Source has a new transaction.
 func (d *Driver) Submitted(now int64) {
 	d.setTime(now)
-	d.creator.submitted = d.wall
 	d.observe()
 	d.create()
 }
