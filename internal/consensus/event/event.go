@@ -55,7 +55,7 @@ type Event struct {
 	// event of each other creator, in ascending order.
 	Parents []Parent
 
-	Time      int64  // when the creator got the newest parent or transaction, by its own clock, ns since 1970
+	Time      int64  // when the creator got the newest parent or took the payload, by its clock, ns since 1970
 	Coin      byte   // the creator's random vote, which breaks ties in elections; only bit 0 is used
 	Payload   []byte // transactions, each a uvarint length and that many bytes
 	Signature Signature
