@@ -318,6 +318,15 @@ func (h *fakeHost) Reload(context.Context) error {
 	return nil
 }
 
+func (h *fakeHost) Stop(context.Context) error {
+	h.command("stop", func() {
+		ordered := h.orders()
+		h.running = false
+		h.outage = h.outage || ordered && !h.orders()
+	})
+	return nil
+}
+
 func (h *fakeHost) works() bool {
 	return h.running && !h.frozen && !time.Now().Before(h.readyAt) && !strings.Contains(h.settings, neverReady)
 }

@@ -50,6 +50,9 @@ type Service interface {
 	Restart(ctx context.Context) error
 	Reload(ctx context.Context) error
 
+	// Stop returns when the node has ended.
+	Stop(ctx context.Context) error
+
 	// Node asks the node, which may demand its admin token.
 	Node(ctx context.Context, token string) Node
 

@@ -37,33 +37,42 @@ type Dial func(ctx context.Context, host string) (io.ReadWriteCloser, error)
 // configuration, and also the user if that is "".
 func SSH(user string) Dial {
 	return func(ctx context.Context, host string) (io.ReadWriteCloser, error) {
-		args := []string{"-T"} // a terminal would echo and alter the requests
-		if user != "" {
-			args = append(args, "-l", user)
-		}
-		cmd := exec.CommandContext(ctx, "ssh", append(args, "--", host, remoteCommand)...)
-
-		output, written := io.Pipe()
-		var said tail
-		cmd.Stdout = written
-		cmd.Stderr = &said
-		cmd.WaitDelay = closeTimeout // a shared connection's master keeps the pipes open
-		input, err := cmd.StdinPipe()
-		if err != nil {
-			return nil, err
-		}
-		if err := cmd.Start(); err != nil {
-			return nil, hint.With(err, "install OpenSSH's client on this computer")
-		}
-
-		p := &sshProcess{PipeReader: output, input: input, cmd: cmd, ended: make(chan struct{})}
-		go func() {
-			defer close(p.ended)
-			_ = cmd.Wait() // its state has the exit code
-			written.CloseWithError(explainExit(host, cmd.ProcessState.ExitCode(), said.String()))
-		}()
-		return p, nil
+		explain := func(code int, said string) error { return explainExit(host, code, said) }
+		return runSSH(ctx, user, host, remoteCommand, explain)
 	}
+}
+
+// runSSH starts a command on a host. Once that has ended, reading returns the error that explain makes
+// of its exit code and its standard error.
+func runSSH(
+	ctx context.Context, user, host, command string, explain func(code int, said string) error,
+) (io.ReadWriteCloser, error) {
+	args := []string{"-T"} // a terminal would echo and alter the requests
+	if user != "" {
+		args = append(args, "-l", user)
+	}
+	cmd := exec.CommandContext(ctx, "ssh", append(args, "--", host, command)...)
+
+	output, written := io.Pipe()
+	var said tail
+	cmd.Stdout = written
+	cmd.Stderr = &said
+	cmd.WaitDelay = closeTimeout // a shared connection's master keeps the pipes open
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, hint.With(err, "install OpenSSH's client on this computer")
+	}
+
+	p := &sshProcess{PipeReader: output, input: input, cmd: cmd, ended: make(chan struct{})}
+	go func() {
+		defer close(p.ended)
+		_ = cmd.Wait() // its state has the exit code
+		written.CloseWithError(explain(cmd.ProcessState.ExitCode(), said.String()))
+	}()
+	return p, nil
 }
 
 type sshProcess struct {

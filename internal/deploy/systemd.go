@@ -126,6 +126,12 @@ func (s *systemd) Reload(ctx context.Context) error {
 	return err
 }
 
+// Stop implements Service.
+func (s *systemd) Stop(ctx context.Context) error {
+	_, err := systemctl(ctx, "stop")
+	return err
+}
+
 // lastLog returns the node's last lines, after a colon.
 func lastLog(ctx context.Context) string {
 	log, _ := runProgram(exec.CommandContext(ctx, "journalctl", "--quiet", "--no-pager", "--output=cat", "--lines=4",
