@@ -34,6 +34,8 @@ CONFIG_DIR (default foxmq.d). With FOXMQ_ADMIN=A,B,C and no CONFIG_DIR, the comm
 any of those nodes is ready, and names the others that are not on standard error.`
 	spare := cmd.Flags().Bool("spare", false, "ask whether the cluster can do without this node and its disk now")
 	wait := cmd.Flags().Duration("wait", 0, "how long to go on asking until the answer is yes")
+	beforeRestart := cmd.Flags().Bool("before-restart", false,
+		"with --spare, do not wait for a backlog, a node that is down, or a lost quorum")
 	readAccess := remote.BindAccessIf(cmd, spare, remote.TokenSettings...)
 	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of the node's admin listener")
 	timeout := cmd.Flags().Duration("timeout", 2*time.Second, "how long to wait for the answer")
@@ -51,6 +53,8 @@ any of those nodes is ready, and names the others that are not on standard error
 		switch {
 		case *spare && *live:
 			return exit.Usagef("--spare and --live are different questions; give one of them")
+		case *beforeRestart && !*spare:
+			return exit.Usagef("--before-restart needs --spare")
 		case *wait < 0:
 			return exit.Usagef("--wait: want a time such as 10m")
 		}
@@ -63,7 +67,7 @@ any of those nodes is ready, and names the others that are not on standard error
 		}
 		nodes.Within(*timeout)
 		if *spare {
-			return askSpare(cmd, nodes, *wait)
+			return askSpare(cmd, nodes, *wait, *beforeRestart)
 		}
 
 		probe := (*apiclient.Client).Ready
@@ -73,9 +77,9 @@ any of those nodes is ready, and names the others that are not on standard error
 
 		var answer string
 		var others []error
-		err = untilYes(cmd, *wait, func() (err error) {
+		err = untilYes(cmd, *wait, func() (final bool, err error) {
 			answer, others, err = probeNodes(cmd.Context(), nodes, probe)
-			return err
+			return isRefused(err), err
 		})
 		for _, failure := range others {
 			access.Warn(failure.Error())

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,9 @@ import (
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/output"
 	"github.com/foxmq/foxmq/cmd/foxmq/internal/remote"
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -23,11 +26,12 @@ import (
 // askEvery is how often foxmq health --wait repeats its question.
 const askEvery = 500 * time.Millisecond
 
-// untilYes repeats a question until it succeeds or the time is over, and returns its last error. A
-// terminal shows that error meanwhile.
-func untilYes(cmd *cobra.Command, wait time.Duration, ask func() error) error {
+// untilYes repeats a question until it succeeds, its answer is final, or the time is over. It returns
+// the last error, which a terminal shows meanwhile.
+func untilYes(cmd *cobra.Command, wait time.Duration, ask func() (final bool, _ error)) error {
 	if wait == 0 {
-		return ask()
+		_, err := ask()
+		return err
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 	defer cancel()
@@ -36,8 +40,8 @@ func untilYes(cmd *cobra.Command, wait time.Duration, ask func() error) error {
 	shown.Store("")
 	return output.WithProgress(cmd.ErrOrStderr(), func() string { return shown.Load().(string) }, func() error {
 		for {
-			err := ask()
-			if err == nil || isFinal(err) || !pace.Sleep(ctx, askEvery) {
+			final, err := ask()
+			if err == nil || final || !pace.Sleep(ctx, askEvery) {
 				return err
 			}
 			shown.Store("waiting; " + strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -46,18 +50,22 @@ func untilYes(cmd *cobra.Command, wait time.Duration, ask func() error) error {
 }
 
 // askSpare prints whether the cluster can do without a node, and fails if it cannot.
-func askSpare(cmd *cobra.Command, nodes remote.Nodes, wait time.Duration) error {
+func askSpare(cmd *cobra.Command, nodes remote.Nodes, wait time.Duration, beforeRestart bool) error {
 	if len(nodes) > 1 {
 		return exit.Usagef("--spare is about one node, and FOXMQ_ADMIN names %d; choose with --admin-addr", len(nodes))
 	}
+	node := nodes[0]
 
 	var answer inspect.Spare
-	err := untilYes(cmd, wait, func() (err error) {
-		answer, err = nodes[0].Spare(cmd.Context())
-		if err == nil && !answer.Spare {
-			err = refusalOf(&answer)
+	err := untilYes(cmd, wait, func() (final bool, err error) {
+		answer, err = node.Spare(cmd.Context())
+		switch {
+		case err != nil: // a restart is the remedy for a node that does not answer
+			return beforeRestart || isRefused(err), err
+		case answer.Spare:
+			return true, nil
 		}
-		return err
+		return beforeRestart && !delaysRestart(cmd.Context(), node, &answer), refusalOf(&answer)
 	})
 	if err != nil {
 		return err
@@ -68,6 +76,24 @@ func askSpare(cmd *cobra.Command, nodes remote.Nodes, wait time.Duration) error 
 		fmt.Fprintln(cmd.OutOrStdout(), output.Printable(note))
 	}
 	return nil
+}
+
+// delaysRestart reports whether a node that keeps its disk should wait for a no to pass.
+func delaysRestart(ctx context.Context, node *apiclient.Client, no *inspect.Spare) bool {
+	kinds := container.Map(no.Obstacles, func(o inspect.Obstacle) string { return o.Kind })
+
+	// If hardly another member is ready, and neither is this one, there is no quorum left to protect.
+	// This node's readiness alone would not tell: one that is behind still votes.
+	if slices.Contains(kinds, inspect.ObstacleQuorum) && slices.Contains(kinds, inspect.ObstacleCatchingUp) {
+		ctx, cancel := context.WithTimeout(ctx, node.Timeout)
+		defer cancel()
+
+		_, err := node.Ready(ctx)
+		return err == nil
+	}
+
+	// A backlog may last for days, and is still on the disk afterwards.
+	return slices.ContainsFunc(kinds, func(kind string) bool { return kind != inspect.ObstacleBacklog })
 }
 
 func subjectOf(answer *inspect.Spare) string {
@@ -97,8 +123,8 @@ func refusalOf(answer *inspect.Spare) error {
 	return hint.With(errors.New(strings.Join(lines, "\n")), "%s", remedy)
 }
 
-// isFinal reports whether the node has refused the request itself, as for a wrong token.
-func isFinal(err error) bool {
+// isRefused reports whether the node has refused the request itself, as for a wrong token.
+func isRefused(err error) bool {
 	refused, ok := errors.AsType[*admin.Error](err)
 	return ok && refused.Status < http.StatusInternalServerError
 }
