@@ -199,6 +199,7 @@ func TestPodsHaveTLSFilesAndMetrics(t *testing.T) {
 	p := s.pods(t, "foxmq", "certificate")
 	p.start(t)
 	docker(t, "exec", p.container(0), "/foxmq", "status")
+	docker(t, p.preStop(0)...)
 	pub := append(foxmq, "--network", p.name, image, "pub", "-u", "alice",
 		"-P", "secret", "-q", "1", "greeting", "hello")
 	docker(t, append(pub, "--server", "mqtts://"+host+":8883", "--cafile", "/foxmq.d/ca.pem")...)

@@ -104,8 +104,8 @@ spec:
             failureThreshold: 6
             terminationGracePeriodSeconds: 30 # a node that hangs cannot answer the question below
           lifecycle:
-            preStop: # a ready member may still lack the history, so ask whether the others can do without this one
-              exec: {command: [/foxmq, health, --spare, --wait, 120s, /etc/foxmq]}
+            preStop: # a rolling update ignores the disruption budget, and may delete this pod while another is down
+              exec: {command: [/foxmq, health, --spare, --before-restart, --wait, 120s, /etc/foxmq]}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

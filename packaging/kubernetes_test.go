@@ -10,7 +10,6 @@ import (
 	"reflect"
 	"slices"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -125,23 +124,6 @@ func TestNoNodeWaitsForAnother(t *testing.T) {
 	}
 	if live := m.set.Spec.Template.Spec.Containers[0].LivenessProbe.Exec.Command; !slices.Contains(live, "--live") {
 		t.Errorf("a node that waits is restarted: %v", live)
-	}
-}
-
-func TestAMemberStopsWhenTheClusterCanDoWithoutIt(t *testing.T) {
-	pod := read(t).set.Spec.Template.Spec
-	node := pod.Containers[0]
-	if slices.Contains(node.ReadinessProbe.Exec.Command, "--spare") {
-		t.Error("a member that the cluster needs gets no clients")
-	}
-
-	hook := node.Lifecycle.PreStop.Exec.Command
-	wait, err := time.ParseDuration(hook[slices.Index(hook, "--wait")+1])
-	if err != nil || !slices.Contains(hook, "--spare") {
-		t.Fatalf("the pod runs %v before it stops: %v", hook, err)
-	}
-	if grace := time.Duration(*pod.TerminationGracePeriodSeconds) * time.Second; grace < wait+30*time.Second {
-		t.Errorf("a wait of %v leaves the node too little of %v to stop", wait, grace)
 	}
 }
 

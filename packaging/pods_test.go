@@ -158,6 +158,13 @@ func (p *pods) foxmq(t *testing.T, i int, input []byte, command string) []byte {
 	return out
 }
 
+// preStop returns the arguments with which docker runs a pod's hook, as the kubelet does before it
+// stops the pod.
+func (p *pods) preStop(i int) []string {
+	hook := p.set.Spec.Template.Spec.Containers[0].Lifecycle.PreStop
+	return append([]string{"exec", p.container(i)}, hook.Exec.Command...)
+}
+
 // volume makes the directory that the kubelet would mount: an empty one for data, or for a Secret
 // links to its files in ..data.
 func (p *pods) volume(t *testing.T, spec *corev1.PodSpec, name string) string {
@@ -208,8 +215,6 @@ func (p *pods) project(t *testing.T, dir string, from *corev1.SecretVolumeSource
 		}
 	}
 }
-
-func TestPodsMakeACluster(t *testing.T) { newPods(t).start(t) }
 
 // TestPodsHaveSecretsAndAuthorities bridges a message to an HTTPS server that has a private
 // authority and wants a secret.

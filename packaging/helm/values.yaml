@@ -5,7 +5,8 @@
 # With fewer than four, none may be away, so the disruption budget holds up every drain of their machines.
 members: 4
 
-# Before a member's pod stops, it waits up to this long until the cluster can do without it (foxmq health --spare). 0: it does not ask.
+# With four members or more, a member's pod waits up to this long before it stops, until the cluster can do without it
+# (foxmq health --spare --before-restart). Then it stops all the same. 0: it does not ask.
 stopWaitSeconds: 120
 
 # The number of nodes that serve clients but do not vote, in the Deployment NAME-followers. Change it at any time. The value "external"

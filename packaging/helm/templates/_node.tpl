@@ -9,7 +9,8 @@
 {{- $tokenKey := include "foxmq.adminTokenKey" . }}
 {{- /* An upgrade with --reuse-values lacks this value. */}}
 {{- $stopWait := int (ternary .Values.stopWaitSeconds 120 (hasKey .Values "stopWaitSeconds")) }}
-{{- $waits := and $stopWait (gt (int .Values.members) 1) (not .follower) (not .Values.maintenance) }}
+{{- /* Fewer than four members lose the quorum with any restart. */}}
+{{- $waits := and $stopWait (ge (int .Values.members) 4) (not .follower) (not .Values.maintenance) }}
 {{- $ownToken := and $prometheus.enabled (not $tokenKey) -}}
 metadata:
   labels: {app.kubernetes.io/name: {{ $workload }}, foxmq/cluster: {{ quote $name }}}
@@ -116,8 +117,8 @@ spec:
       {{- end }}
       {{- if $waits }}
       lifecycle:
-        preStop: # a ready member may still lack the history, so ask whether the others can do without this one
-          exec: {command: [/foxmq, health, --spare, --wait, {{ $stopWait }}s, /etc/foxmq]}
+        preStop: # a rolling update ignores the disruption budget, and may delete this pod while another is down
+          exec: {command: [/foxmq, health, --spare, --before-restart, --wait, {{ $stopWait }}s, /etc/foxmq]}
       {{- end }}
       {{- include "foxmq.container" . | nindent 6 }}
       volumeMounts:
