@@ -30,10 +30,23 @@ const (
 	maxOutput    = 16 << 10 // of a program whose output is reported
 )
 
+// sshOptions overrule what the operator may have configured for other uses of a host, and what would
+// keep a command from running or from getting its input.
+var sshOptions = []string{
+	// OpenSSH before 8.7 lacks the last three. A list of them would replace the operator's own list.
+	"IgnoreUnknown=*",
+
+	"RemoteCommand=none",
+	"ClearAllForwardings=yes", // another session may have their ports
+	"SessionType=default",
+	"StdinNull=no",
+	"ForkAfterAuthentication=no",
+}
+
 // Dial starts the host's side on a host, and returns its input and output.
 type Dial func(ctx context.Context, host string) (io.ReadWriteCloser, error)
 
-// SSH returns the Dial that runs the system's ssh. It leaves all options to the operator's
+// SSH returns the Dial that runs the system's ssh. It leaves the way to a host to the operator's
 // configuration, and also the user if that is "".
 func SSH(user string) Dial {
 	return func(ctx context.Context, host string) (io.ReadWriteCloser, error) {
@@ -48,6 +61,9 @@ func runSSH(
 	ctx context.Context, user, host, command string, explain func(code int, said string) error,
 ) (io.ReadWriteCloser, error) {
 	args := []string{"-T"} // a terminal would echo and alter the requests
+	for _, option := range sshOptions {
+		args = append(args, "-o", option)
+	}
 	if user != "" {
 		args = append(args, "-l", user)
 	}
