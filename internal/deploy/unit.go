@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/user"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -57,8 +58,10 @@ func parseUnit(shown string) (*unit, error) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		properties[name] = value
 		if name == "EnvironmentFiles" { // it has a line for each
-			file, _, _ := strings.Cut(value, " (ignore_errors=")
-			fromFiles = append(fromFiles, readVariables(file)...)
+			pattern, _, _ := strings.Cut(value, " (ignore_errors=")
+			for _, file := range matchingFiles(pattern) {
+				fromFiles = append(fromFiles, readVariables(file)...)
+			}
 		}
 	}
 	if state := properties["LoadState"]; state != "loaded" {
@@ -196,6 +199,28 @@ func (u *unit) getenv(name string) string {
 		}
 	}
 	return ""
+}
+
+// matchingFiles returns the files of an EnvironmentFile in systemd's order. Systemd uses glob(3), which
+// sorts whole paths, negates a set with "!", and lets no wildcard match a leading dot.
+func matchingFiles(pattern string) []string {
+	pattern = path.Clean(pattern)
+	found, err := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^"))
+	if err != nil {
+		return []string{pattern} // a bracket without its partner is a plain character
+	}
+
+	parts := strings.Split(pattern, "/")
+	isHidden := func(file string) bool {
+		for i, name := range strings.Split(filepath.ToSlash(file), "/") {
+			if strings.HasPrefix(name, ".") && i < len(parts) && !strings.HasPrefix(parts[i], ".") {
+				return true
+			}
+		}
+		return false
+	}
+	slices.Sort(found)
+	return slices.DeleteFunc(found, isHidden)
 }
 
 // readVariables reads an EnvironmentFile. If one that systemd needs is missing, the start fails.

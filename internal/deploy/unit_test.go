@@ -37,6 +37,27 @@ LoadState=loaded`
 	}
 }
 
+func TestAnEnvironmentFileMayHaveWildcards(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"2.env", "1.env", ".3.env", "4.env.old", "[5"} {
+		os.WriteFile(filepath.Join(dir, name), []byte("FROM="+name), 0o600)
+	}
+
+	for pattern, want := range map[string]string{
+		"*.env": "1.env 2.env", "[!1].e?v": "2.env", ".*.env": ".3.env", "[5": "[5", "none*": "",
+	} {
+		u, err := parseUnit(`ExecStart={ path=foxmq ; argv[]=foxmq run /etc/foxmq --data-dir /d ; ignore_errors=no }
+LoadState=loaded
+EnvironmentFiles=` + filepath.Join(dir, pattern) + " (ignore_errors=yes)")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.ReplaceAll(strings.Join(u.env, " "), "FROM=", ""); got != want {
+			t.Errorf("%s reads %q, want %q", pattern, got, want)
+		}
+	}
+}
+
 func TestArgumentsKeepTheirSpaces(t *testing.T) {
 	packaged, dropIn := filepath.Join(t.TempDir(), "unit"), filepath.Join(t.TempDir(), "override.conf")
 	os.WriteFile(packaged, []byte("[Service]\nExecStart=foxmq run /etc/foxmq --data-dir '/no longer'\n"), 0o600)

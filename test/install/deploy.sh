@@ -22,7 +22,7 @@ on 5 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
 on 5 cp /root/.ssh/id_ed25519.pub key.pub
 for i in 0 1 2 4; do on $i install -D -m 600 key.pub /root/.ssh/authorized_keys; done
 on 3 sh -ec 'useradd -m -s /bin/bash ops; install -D -o ops key.pub ~ops/.ssh/authorized_keys; echo "printf Welcome" >~ops/.bashrc'
-on 5 sh -c "printf 'Host $net.5\n  User ops\n  RequestTTY force\nHost *\n  BatchMode yes\n' >/root/.ssh/config"
+on 5 sh -c "printf 'Host $net.5\n  User ops\n  RequestTTY force\n  RemoteCommand bash -l\nHost *\n  BatchMode yes\n' >/root/.ssh/config"
 for i in 0 1 2 3 4; do eventually on $i systemctl is-active ssh; done
 
 on 5 foxmq setup site "$net.2" "$net.3" "$net.4" "$net.5" >"$work/log"
@@ -89,8 +89,10 @@ serves
 
 echo "the check on the host has the unit's variables, and stops before any change"
 before=$(pids)
+# shellcheck disable=SC2016 # the inner shell expands it
 on 2 sh -ec 'mkdir /etc/systemd/system/foxmq.service.d; cd /etc/systemd/system/foxmq.service.d
-  printf "[Service]\nEnvironment=\"FOXMQ_LINGER=a while\"\n" >wrong.conf; systemctl daemon-reload'
+  echo "FOXMQ_LINGER=a while" >wrong.env
+  printf "[Service]\nEnvironmentFile=-$PWD/*.env\n" >wrong.conf; systemctl daemon-reload'
 edit foxmq.toml 'max-memory = "900MiB"'
 refused "$net.4: foxmq check" operator foxmq deploy site
 said FOXMQ_LINGER
