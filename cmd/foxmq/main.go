@@ -46,7 +46,7 @@ type stdio struct {
 // run runs one command line and returns its exit code.
 func run(ctx context.Context, args []string, std stdio) int {
 	root, started := newRoot(std)
-	root.SetArgs(args)
+	root.SetArgs(cmdline.FillBare(root, args))
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exit.OK

@@ -22,10 +22,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
+// AllHosts stands for all hosts in Config.Overwrite.
+const AllHosts = "*"
+
 // Config says what a run may do.
 type Config struct {
 	Only      []string // the hosts to deploy; none: all
-	Overwrite []string // the hosts whose edits are discarded
+	Overwrite []string // the hosts on which edits, and the work of other copies of the site, are discarded
 	SendKey   []string // the hosts that may get a delivered or replacing key
 
 	DryRun      bool
@@ -91,7 +94,8 @@ func Run(ctx context.Context, cfg Config, site *setup.Deliveries) error {
 }
 
 func (r *run) choose() error {
-	for _, name := range slices.Concat(r.Only, r.Overwrite, r.SendKey) {
+	overwritten := slices.DeleteFunc(slices.Clone(r.Overwrite), func(name string) bool { return name == AllHosts })
+	for _, name := range slices.Concat(r.Only, overwritten, r.SendKey) {
 		if !slices.ContainsFunc(r.site.Hosts, func(d *setup.Delivery) bool { return d.IsCalled(name) }) {
 			return hint.With(fmt.Errorf("the site has no host %q, or it is shut out", name), "foxmq setup adds hosts")
 		}
@@ -101,7 +105,7 @@ func (r *run) choose() error {
 		if len(r.Only) == 0 || slices.ContainsFunc(r.Only, d.IsCalled) {
 			r.hosts = append(r.hosts, &host{
 				Delivery:  d,
-				overwrite: slices.ContainsFunc(r.Overwrite, d.IsCalled),
+				overwrite: slices.Contains(r.Overwrite, AllHosts) || slices.ContainsFunc(overwritten, d.IsCalled),
 				sendKey:   slices.ContainsFunc(r.SendKey, d.IsCalled),
 			})
 		}
@@ -141,11 +145,12 @@ func (r *run) plan(ctx context.Context) error {
 		return err
 	}
 
-	// No secret leaves before all hosts are known to be unedited.
-	if err := r.each(r.included(), 1, r.compare); err != nil {
+	// No secret leaves before all hosts are known to be unedited, and this copy to be the newest.
+	err := r.each(r.included(), 1, r.compare)
+	if err := errors.Join(err, r.checkCopy()); err != nil {
 		return err
 	}
-	err := r.each(r.included(), len(r.hosts), (*host).propose)
+	err = r.each(r.included(), len(r.hosts), (*host).propose)
 	r.warnOnce()
 	if err != nil {
 		return err

@@ -491,6 +491,9 @@ func TestAnotherSiteTakesOverNothingUnasked(t *testing.T) {
 		a := w.site.Hosts[0]
 		own := a.Keys
 		w.site.Authority.RawSubjectPublicKeyInfo = []byte("another")
+		for _, d := range w.site.Hosts {
+			clear(d.Earlier)
+		}
 		w.spread("admin-token", "another")
 		a.Keys.Fingerprint = "another"
 		for _, a.Keys.Delivered = range []bool{false, true} {
@@ -505,6 +508,7 @@ func TestAnotherSiteTakesOverNothingUnasked(t *testing.T) {
 		a.Keys = own
 		a.Existing = true
 		delete(a.Files, "foxmq.toml")
+		delete(a.Earlier, "foxmq.toml")
 		w.succeeds(Config{})
 		w.hosts["a"].has("foxmq.toml", "a = 1\n")
 	})

@@ -22,10 +22,11 @@ func entriesOf(text []byte) map[string]any {
 }
 
 // differing returns the sorted keys whose values differ.
-func differing(a, b map[string]any) []string {
-	both := maps.Clone(a)
+func differing[M ~map[string]V, V any](a, b M) []string {
+	both := M{}
+	maps.Copy(both, a)
 	maps.Copy(both, b)
-	maps.DeleteFunc(both, func(key string, _ any) bool { return reflect.DeepEqual(a[key], b[key]) })
+	maps.DeleteFunc(both, func(key string, _ V) bool { return reflect.DeepEqual(a[key], b[key]) })
 	return slices.Sorted(maps.Keys(both))
 }
 
@@ -54,36 +55,70 @@ func flatten(entries map[string]any) map[string]any {
 	return flat
 }
 
+// hasEntries reports whether the differences between two versions of a file can be named.
+func hasEntries(name string) bool {
+	return slices.Contains(keptWhenGone, name) || name == config.TrustFile || name == config.SettingsFile
+}
+
+// namedEntries returns the users, tokens, rights or settings in a file.
+func namedEntries(name string, text []byte) map[string]any {
+	switch {
+	case !hasEntries(name):
+		return nil
+	case name == config.TokensFile, name == config.SettingsFile:
+		return entriesOf(text)
+	}
+	return flatten(entriesOf(text))
+}
+
+// outline has a digest of each of a file's named entries. It tells which ones differ, but no secret.
+type outline map[string]string
+
+func outlineOf(name string, text []byte) outline {
+	digests := outline{}
+	for key, value := range namedEntries(name, text) {
+		encoded, _ := json.Marshal(value) // all of TOML has a form in JSON
+		digests[key] = setup.Digest(encoded)
+	}
+	return digests
+}
+
 // revived says which tokens and rights may come back if a file gets its earlier content. It quotes
 // no secret.
-func revived(name string, earlier, now []byte) (said []string) {
+func revived(name string, earlier, now []byte) []string {
 	if bytes.Equal(earlier, now) {
 		return nil
 	}
+	return revivedOver(name, earlier, outlineOf(name, now))
+}
+
+// revivedOver is revived for a file that differs, and of which only the outline is known.
+func revivedOver(name string, earlier []byte, now outline) (said []string) {
 	sayf := func(format string, args ...any) { said = append(said, name+": "+fmt.Sprintf(format, args...)) }
-	was, is := entriesOf(earlier), entriesOf(now)
+	was := namedEntries(name, earlier)
+	keys := differing(outlineOf(name, earlier), now)
 
 	switch name {
 	case tokenFile:
-		sayf("the earlier admin token is valid again, and the site's is not")
+		sayf("the earlier admin token is valid again, and the newer one is not")
 	case config.TokensFile:
-		for _, key := range differing(was, is) {
+		for _, key := range keys {
 			if was[key] != nil {
 				sayf("the earlier token %q is valid again", key)
 			}
 		}
 	case config.UsersFile:
-		was, is = flatten(was), flatten(is)
-		for _, key := range differing(was, is) {
+		for _, key := range keys {
 			if user, isUser := strings.CutPrefix(key, "users."); !isUser {
 				sayf("%s is as before", key)
 			} else if was[key] != nil {
 				sayf("the user %q has the earlier password and rights again", user)
+			} else {
+				sayf("the user %q is gone", user)
 			}
 		}
 	case config.PermissionsFile, config.TrustFile:
-		was, is = flatten(was), flatten(is)
-		for _, key := range differing(was, is) {
+		for _, key := range keys {
 			rules, _ := json.Marshal(was[key]) // all of TOML has a form in JSON
 			if was[key] == nil {
 				sayf("%s no longer applies", key)
@@ -92,7 +127,7 @@ func revived(name string, earlier, now []byte) (said []string) {
 			}
 		}
 	case config.SettingsFile:
-		if keys := differing(was, is); len(keys) > 0 {
+		if len(keys) > 0 {
 			sayf("these settings are as before: %s", strings.Join(keys, ", "))
 		}
 	case tlsFile, setup.CAFile, config.MemberFile:

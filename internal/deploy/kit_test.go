@@ -125,10 +125,29 @@ func (w *world) spread(name, text string) {
 			delete(d.Files, name)
 		}
 	}
+	w.noteVersions()
+}
+
+// noteVersions does to Earlier what a run of setup does.
+func (w *world) noteVersions() {
+	for _, d := range w.site.Hosts {
+		now := map[string]string{}
+		for name := range d.Earlier {
+			now[name] = setup.Removed
+		}
+		for name, data := range d.Files {
+			now[name] = setup.Digest(data)
+		}
+		for name, version := range now {
+			list := slices.Compact(append(d.Earlier[name], version))
+			d.Earlier[name] = list[max(0, len(list)-setup.MaxEarlier):]
+		}
+	}
 }
 
 // deploy returns all that a run says, with its errors and their hints.
 func (w *world) deploy(cfg Config) (string, error) {
+	w.noteVersions()
 	w.events = nil
 	w.steps = 0
 	w.sent = map[string]string{}

@@ -138,6 +138,9 @@ func (s *session) handle(ctx context.Context, req request, r *reply) (err error)
 		answer, err := s.Service.Spare(ctx, s.token())
 		r.Obstacles = answer.Obstacles
 		return err
+	case req.Op == opOutline && len(req.Names) == 1:
+		r.Outline, err = s.outline(req.Names[0])
+		return err
 	case req.Op == opPropose && req.Change != nil:
 		return s.propose(ctx, req.Change, r)
 	case s.change == nil:
@@ -191,7 +194,7 @@ func (s *session) node(ctx context.Context) Node {
 }
 
 func (s *session) look(names []string) (*hostFiles, error) {
-	found := &hostFiles{Digests: map[string]string{}, Delivered: s.record.Delivered}
+	found := &hostFiles{Digests: map[string]string{}, Written: map[string]time.Time{}, Delivered: s.record.Delivered}
 	if p := s.record.Pending; p != nil {
 		found.Unfinished = true
 		found.RestartOwed = p.RestartOwed
@@ -209,6 +212,9 @@ func (s *session) look(names []string) (*hostFiles, error) {
 		if digest != "" {
 			found.Digests[name] = digest
 		}
+		if info, err := s.dir.Lstat(name); err == nil {
+			found.Written[name] = info.ModTime().UTC()
+		}
 	}
 
 	// The check reports mistakes in these files.
@@ -221,12 +227,26 @@ func (s *session) look(names []string) (*hostFiles, error) {
 		}
 	}
 	text, _ = s.dir.read(tlsFile)
+	found.Certificate = firstCertificate(text)
+	return found, nil
+}
+
+func firstCertificate(text []byte) []byte {
 	for _, block := range files.ParseBlocks(tlsFile, text) {
-		if block.Type == "CERTIFICATE" && found.Certificate == nil {
-			found.Certificate = block.Bytes
+		if block.Type == "CERTIFICATE" {
+			return block.Bytes
 		}
 	}
-	return found, nil
+	return nil
+}
+
+// outline returns nil for a file whose outline might not fit into a reply.
+func (s *session) outline(name string) (outline, error) {
+	text, err := s.dir.read(name)
+	if err != nil || len(text) > maxReply/8 {
+		return nil, err
+	}
+	return outlineOf(name, text), nil
 }
 
 // contents returns the new content of each file other than the keys, and nil for those to remove.
@@ -248,6 +268,10 @@ func (s *session) propose(ctx context.Context, c *change, r *reply) (err error) 
 		}
 	}
 
+	if !c.hasPast() {
+		c.addPast(s.record.Delivered, nil)
+	}
+
 	if text, changes := c.contents()[config.SettingsFile]; changes {
 		before, _ := s.dir.read(config.SettingsFile) // look has read it
 		r.Settings = changedSettings(before, text)
@@ -262,7 +286,8 @@ func (s *session) propose(ctx context.Context, c *change, r *reply) (err error) 
 }
 
 func mayDeliver(name string) bool {
-	return fs.ValidPath(name) && !setup.IsNodesOwn(name) && name != recordFile && filepath.Base(name) != temporaryFile
+	isDeploys := name == recordFile || isPast(name) || filepath.Base(name) == temporaryFile
+	return fs.ValidPath(name) && !setup.IsNodesOwn(name) && !isDeploys
 }
 
 // apply may be repeated, for a restart that only a reload has shown to be needed.

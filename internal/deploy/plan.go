@@ -36,6 +36,7 @@ type host struct {
 	node  Node // as last seen
 
 	change   change
+	edited   []string // the files of the change that are not from the site
 	action   action
 	causes   []string // of a restart
 	warnings []string
@@ -95,16 +96,16 @@ func (h *host) planFiles(authority *x509.Certificate) error {
 			c.Remove = append(c.Remove, name)
 		}
 	}
+	c.addPast(h.files.Delivered, h.Earlier)
 
-	var edited []string
 	for _, name := range slices.Sorted(maps.Keys(c.contents())) {
 		c.Before[name] = h.files.Digests[name]
 		if h.has(name) && !h.cameFromSite(name, authority) {
-			edited = append(edited, name)
+			h.edited = append(h.edited, name)
 		}
 	}
-	if len(edited) > 0 && !h.overwrite {
-		return hint.With(fmt.Errorf("edited on the host: %s", harmless(strings.Join(edited, ", "))),
+	if len(h.edited) > 0 && !h.overwrite {
+		return hint.With(fmt.Errorf("edited on the host: %s", harmless(strings.Join(h.edited, ", "))),
 			"to keep an edit, copy the file from %s into the site's hosts/%s; to discard it, add --overwrite %[2]s",
 			packagedDir, h.Name)
 	}

@@ -37,6 +37,7 @@ const (
 // The requests, in the order of a run.
 const (
 	opLook    = "look"    // take the lock, and describe the files and the node
+	opOutline = "outline" // describe a file's entries; release 0.6.0 refuses it
 	opPropose = "propose" // remember a change, and check it unless it is idle
 	opSpare   = "spare"   // ask whether the cluster can do without the node; release 0.6.0 refuses it
 	opReload  = "reload"  // write the change, and reload the service
@@ -49,13 +50,13 @@ const (
 type request struct {
 	Op     string
 	Site   string   `json:",omitempty"` // for opLook: identifies the authority
-	Names  []string `json:",omitempty"` // for opLook
+	Names  []string `json:",omitempty"` // for opLook and opOutline
 	Change *change  `json:",omitempty"` // for opPropose
 }
 
 // change brings a host's files to the site's state.
 type change struct {
-	Wanted map[string]string // the digest of each of the site's files
+	Wanted map[string]string // the digest of each of the site's files, and their past
 	Before map[string]string // the digest that each file to write or remove has on the host
 	Write  map[string][]byte
 	Remove []string
@@ -71,6 +72,7 @@ type reply struct {
 	Node  Node
 
 	Obstacles []inspect.Obstacle `json:",omitempty"` // for opSpare
+	Outline   outline            `json:",omitzero"`
 
 	Warnings []string // of the check
 	Settings []string // those that the change alters, and that need a restart
@@ -80,9 +82,10 @@ type reply struct {
 
 // hostFiles describes a host's configuration directory.
 type hostFiles struct {
-	Digests     map[string]string   // of the named and the delivered files that exist
-	Delivered   map[string][]string // from the record
-	Certificate []byte              // the first one in tls.pem
+	Digests     map[string]string    // of the named and the delivered files that exist
+	Written     map[string]time.Time // when those files were last written; release 0.6.0 does not tell
+	Delivered   map[string][]string  // from the record
+	Certificate []byte               // the first one in tls.pem
 	HasKey      bool
 	BookKeys    []string // the fingerprints in its address book
 

@@ -20,6 +20,7 @@ type record struct {
 	Site string `json:"site"`
 
 	// Delivered has the digest of each file. During a change it has both the old and the new one.
+	// It also has the files' past; see pastPrefix.
 	Delivered map[string][]string `json:"delivered"`
 
 	Pending *pending `json:"pending,omitempty"`

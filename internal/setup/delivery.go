@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/config"
@@ -29,11 +30,12 @@ type Deliveries struct {
 type Delivery struct {
 	Name     string
 	Member   bool
-	Existing bool                // the site has only some of its files
-	Files    map[string][]byte   // without address book and key
-	Unsent   []string            // the files that the site has, but that cannot be read
-	Dropped  []string            // the files that the site has had until this run
-	Earlier  map[string][]string // the digests of all that the site has had under each name
+	Existing bool                 // the site has only some of its files
+	Files    map[string][]byte    // without address book and key
+	Unsent   []string             // the files that the site has, but that cannot be read
+	Dropped  []string             // the files that the site has had until this run
+	Earlier  map[string][]string  // the versions that the site has had under each name, oldest first
+	Since    map[string]time.Time // when the files were written that this run leaves alone
 	Keys     Keys
 }
 
@@ -133,6 +135,7 @@ func (s *site) deliveries() *Deliveries {
 		}
 		maps.DeleteFunc(contents, func(name string, _ []byte) bool { return IsNodesOwn(name) })
 		d.Files = contents
+		d.Since = s.unchangedSince(d)
 
 		all.Hosts = append(all.Hosts, d)
 		byName[h.Name] = d

@@ -121,3 +121,37 @@ func TestGitIgnoreFilesAreOverlooked(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierListsEachReturnAndRemoval(t *testing.T) {
+	f := foundedSite(t)
+	f.write("hosts/b/permissions.toml", "default = 'deny' # edited\n")
+	var want []string
+	for _, text := range []string{"one", "two", "one", missing, "one", missing} {
+		f.write("common/secrets/x", text)
+		f.run(Request{})
+		want = append(want, strings.Replace(Digest([]byte(text)), Digest([]byte(missing)), Removed, 1))
+	}
+
+	// A host keeps them through a new name, and through an absence.
+	f.run(Request{Rename: []string{"b=g"}})
+	f.run(Request{Remove: []string{"d"}})
+	f.run(Request{Members: []string{"d"}})
+	for _, d := range f.prepare(true).Hosts {
+		if !slices.Equal(d.Earlier["secrets/x"], want) || len(d.Earlier["permissions.toml"]) > 3 {
+			t.Errorf("%s has had %q", d.Name, d.Earlier)
+		}
+	}
+}
+
+func TestOnlyAnUnchangedFileHasADate(t *testing.T) {
+	f := foundedSite(t)
+	f.write("common/permissions.toml", "default = 'deny' # new\n")
+	f.must(os.Chtimes(f.path("hosts/a/permissions.toml"), f.Now, f.Now))
+	f.must(os.Chtimes(f.path("hosts/a/admin-token"), f.Now, f.Now))
+	f.must(os.Chtimes(f.path("hosts/a/foxmq.toml"), f.Now, f.Now.AddDate(-40, 0, 0)))
+
+	since := f.prepare(true).Hosts[0].Since
+	if !since["admin-token"].Equal(f.Now) || !since["permissions.toml"].IsZero() || !since["foxmq.toml"].IsZero() {
+		t.Errorf("the dates are %v", since)
+	}
+}

@@ -230,7 +230,7 @@ func plan(ctx context.Context, cfg Config, request *Request, fresh bool) (*site,
 		return nil, err
 	}
 	s.spreadTrust()
-	return s, errors.Join(s.planEarlier(), s.planRecord())
+	return s, errors.Join(s.planEarlier(named.renamed), s.planRecord())
 }
 
 // planHosts drafts the files that both members and followers have.

@@ -42,7 +42,9 @@ func NewDeploy() *cobra.Command {
 	flags := cmd.Flags()
 	flags.BoolVar(&cfg.DryRun, "dry-run", false, "check the files and show the plan, but change nothing")
 	flags.BoolVar(&cfg.AllowOutage, "allow-outage", false, "restart a member even if that costs the quorum")
-	flags.StringSliceVar(&cfg.Overwrite, "overwrite", nil, "replace the files that were edited on these `hosts`")
+	flags.StringSliceVar(&cfg.Overwrite, "overwrite", nil,
+		"discard edits on these `hosts`, and what another copy of the site has deployed; alone: on all")
+	cmdline.AllowBare(cmd, "overwrite", deploy.AllHosts)
 	flags.StringSliceVar(&cfg.SendKey, "send-key", nil,
 		"let these `hosts` have their key and address book from SITE/delivered, or a replacement")
 	flags.DurationVar(&cfg.Timeout, "timeout", 3*time.Minute,
