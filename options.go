@@ -113,9 +113,9 @@ type Options struct {
 	// IPv6, and a name all its addresses. Default: the first two mean both, and a name one address.
 	ExactAddresses bool `flag:"exact-addresses" group:"Listeners" help:"MQTT listeners bind 0.0.0.0 only for IPv4, [::] only for IPv6, and a name on all its addresses"`
 
-	// The origins (web sites) whose scripts may connect over WebSocket, separated by commas.
+	// The origins (websites) whose scripts may connect over WebSocket, separated by commas.
 	// Default: all. Paho for Python sends the address that it dials, which must be listed too.
-	WebSocketsOrigins []string `flag:"websockets-origins" group:"Listeners" is:"sites" like:"https://example.org,https://example.net" needs:"websockets,secure-websockets" help:"web sites whose scripts may connect, such as https://example.org,https://example.net (default: all)"`
+	WebSocketsOrigins []string `flag:"websockets-origins" group:"Listeners" is:"origins" like:"https://example.org,https://example.net" needs:"websockets,secure-websockets" help:"websites whose scripts may connect, such as https://example.org,https://example.net (default: all)"`
 
 	// Expect a PROXY protocol header, version 1 or 2, at the start of every MQTT and
 	// MQTTS connection.

@@ -118,7 +118,7 @@ var independent = strings.Fields(`linger max-memory max-disk backup-every backup
 	max-queued-bytes-total max-pending-bytes`)
 
 // notPaths has the kinds of text, by the tag "is", that name no file.
-var notPaths = strings.Fields(`hex host:port token sites networks name what format when join-token name=value
+var notPaths = strings.Fields(`hex host:port token origins networks name what format when join-token name=value
 	time,size filters server`)
 
 func TestEverySettingIsClassified(t *testing.T) {

@@ -56,7 +56,7 @@ type Listener struct {
 	// header of version 2 says that the proxy has verified it. Such a client needs no password.
 	UsernameFromProxy bool `flag:"username-from-proxy"`
 
-	WebSocketsOrigins []string `flag:"websockets-origins" is:"sites"`
+	WebSocketsOrigins []string `flag:"websockets-origins" is:"origins"`
 }
 
 // Validate returns an error if the listener's fields are invalid, or do not fit together.

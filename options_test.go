@@ -80,7 +80,7 @@ func another(tag reflect.StructTag, of reflect.Type) string {
 		return "0123456789abcdef"
 	case kind == "networks":
 		return "10.0.0.0/8,::1/128"
-	case kind == "sites":
+	case kind == "origins":
 		return "https://a.example,http://b.example:8000"
 	case kind == "time,size":
 		return "24h,10GiB"

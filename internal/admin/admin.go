@@ -2,7 +2,7 @@
 // same API.
 //
 // Every request first passes guard.go, which identifies the caller and refuses requests made by
-// other web sites. The request's route (route.go) names the role that the caller needs. Then
+// other websites. The request's route (route.go) names the role that the caller needs. Then
 // request.go reads the parameters, and caller.go logs each change with its caller. Each of the
 // other files has the routes of one subject, and Server.mount lists them all. The OpenAPI document
 // is generated from the same routes (openapi.go). Package backend implements the interfaces for

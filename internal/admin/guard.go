@@ -91,7 +91,7 @@ func (s *Server) demandToken(w http.ResponseWriter, r *http.Request) error {
 
 var sameOrigin = http.NewCrossOriginProtection()
 
-// fromOtherSite reports whether a browser sends the request on behalf of a page of another site.
+// fromOtherSite reports whether a browser sends the request on behalf of a page of another website.
 // Following a link does not count.
 func fromOtherSite(r *http.Request) bool {
 	if r.Header.Get("Sec-Fetch-Dest") != "document" {
@@ -102,7 +102,7 @@ func fromOtherSite(r *http.Request) bool {
 }
 
 // isOwnHost reports whether the Host header is an IP address, localhost or the configured name.
-// Refusing other names stops web sites whose own name resolves to this host (DNS rebinding).
+// Refusing other names stops websites whose own name resolves to this host (DNS rebinding).
 func (s *Server) isOwnHost(header string) bool {
 	host := hostOf(header)
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {

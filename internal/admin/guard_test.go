@@ -93,7 +93,7 @@ func TestDeniedRequestsAreCounted(t *testing.T) {
 	}
 }
 
-// TestHostMustBeThisOne: DNS rebinding, by which a web site's own name resolves to this host,
+// TestHostMustBeThisOne: DNS rebinding, by which a website's own name resolves to this host,
 // is refused.
 func TestHostMustBeThisOne(t *testing.T) {
 	n := &node{}

@@ -22,7 +22,7 @@ var kinds = map[string]func(string) (any, error){
 	"server":    parseReference,
 	"token":     parseToken,
 	"networks":  listOf(ParseNetwork),
-	"sites":     listOf(parseOrigin),
+	"origins":   listOf(parseOrigin),
 	"filters":   listOf(parseFilter),
 	"time,size": parseRetention,
 }

@@ -32,7 +32,7 @@ func TestRoundRobinNeedsAShortageAndNearPeers(t *testing.T) {
 		"four nodes on a LAN":        {delays: []int64{200, 250, 250}, suits: true},
 		"with synced logs":           {delays: []int64{200, 250, 250}, syncs: true},
 		"with one peer farther away": {delays: []int64{30, 40, 1000}},
-		"seven in a data centre":     {delays: slices.Repeat([]int64{400}, 6), suits: true},
+		"seven in a data center":     {delays: slices.Repeat([]int64{400}, 6), suits: true},
 		"sixteen nodes":              {delays: slices.Repeat([]int64{200}, 15)},
 	} {
 		n := newTestNode(t, len(c.delays)+1, func(cfg *Config) { cfg.Syncs = c.syncs })

@@ -715,7 +715,7 @@ var linearCommands = map[string]costlyCommand{
 	},
 	"AskTrust with many scopes": func(p *priced, n int) command.Command {
 		scopes := slices.Repeat([]trust.Scope{{Users: []string{"*"}}}, 3*n)
-		return &command.AskTrust{Rules: siteRules(p.t, func(s *trust.Spec) { s.Scopes = scopes })}
+		return &command.AskTrust{Rules: testbedRules(p.t, func(s *trust.Spec) { s.Scopes = scopes })}
 	},
 	"Publish in a large scope": func(p *priced, n int) command.Command {
 		p.limitAnn(n)

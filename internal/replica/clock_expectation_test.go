@@ -19,7 +19,7 @@ func expiringWill(user string) *command.Connect {
 }
 
 // tickUntil lets time pass until the state has so many retained messages, and returns the seconds.
-func (s site) tickUntil(node, retained int) int64 {
+func (s testbed) tickUntil(node, retained int) int64 {
 	s.t.Helper()
 	start := s.now
 	for s.Counts().Retained != retained {
@@ -34,29 +34,29 @@ func (s site) tickUntil(node, retained int) int64 {
 
 func TestWhatTheClusterPublishesIsKeptLongerByTheLag(t *testing.T) {
 	fails := &command.End{Connection: 9, PublishWill: true}
-	for name, publish := range map[string]func(site, *command.Connect){
-		"end": func(s site, c *command.Connect) { s.allow(onSpare, c, fails) },
-		"delay": func(s site, c *command.Connect) {
+	for name, publish := range map[string]func(testbed, *command.Connect){
+		"end": func(s testbed, c *command.Connect) { s.allow(onSpare, c, fails) },
+		"delay": func(s testbed, c *command.Connect) {
 			c.WillDelay = 1
 			s.allow(onSpare, c, fails)
 		},
-		"timer": func(s site, c *command.Connect) {
+		"timer": func(s testbed, c *command.Connect) {
 			c.WillInstructions = &command.Instructions{Timer: &command.Timer{Delay: time.Second}}
 			s.allow(onSpare, c, fails)
 		},
-		"takeover": func(s site, c *command.Connect) {
+		"takeover": func(s testbed, c *command.Connect) {
 			s.allow(onSpare, c)
 			s.allow(onRobot2, c)
 		},
-		"operator": func(s site, c *command.Connect) { s.allow(onSpare, c, &command.Disconnect{ClientID: "d"}) },
-		"death": func(s site, c *command.Connect) {
+		"operator": func(s testbed, c *command.Connect) { s.allow(onSpare, c, &command.Disconnect{ClientID: "d"}) },
+		"death": func(s testbed, c *command.Connect) {
 			s.allow(onSpare, c)
 			for _, node := range []int{onBase, onRobot1, onUnnamed} {
 				s.allow(node, &command.Suspect{Member: onSpare, Incarnation: 1})
 			}
 		},
 	} {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.lag = 4 * second
 		publish(s, expiringWill("d"))
 		s.tickUntil(onBase, 1)
@@ -69,7 +69,7 @@ func TestWhatTheClusterPublishesIsKeptLongerByTheLag(t *testing.T) {
 
 // A jump does not make a timer fire earlier, so its message has nothing to make up for.
 func TestATimerThatFiresAfterTheJumpHasNoLag(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	c := expiringWill("d")
 	c.WillInstructions = &command.Instructions{Timer: &command.Timer{Delay: 2 * time.Second}}
 	s.lag = 20 * second
@@ -85,7 +85,7 @@ func TestATimerThatFiresAfterTheJumpHasNoLag(t *testing.T) {
 
 func TestANodeProlongsOnlyTheMessagesOfUsersThatItMayServe(t *testing.T) {
 	for node, want := range map[int]int64{onBase: 10, onRobot1: 10, onRobot2: 5, onUnnamed: 5} {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.enact()
 		c := expiringWill("robot-1")
 		c.WillDelay = 1
@@ -111,7 +111,7 @@ func TestAnExpectationHoldsForItsNodeAndEvent(t *testing.T) {
 		{level.ArrivalTimes, onSpare, false, false},
 		{level.ArrivalTimes - 1, onBase, false, false},
 	} {
-		s := newSiteAt(t, test.level)
+		s := newTestbedAt(t, test.level)
 		s.allow(onBase, expiringWill("d"))
 		for _, m := range []*replica.Machine{s.Machine, s.twin} {
 			m.NoteExpectation(test.node, command.AppendExpectation(command.AppendSalt(nil, 0, 0), math.MaxInt64))

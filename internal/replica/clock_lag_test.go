@@ -8,10 +8,10 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/effect"
 )
 
-// lagging returns a site with rules, whose time is 20 s behind. Its client "open" has a queued message,
+// lagging returns a testbed with rules, whose time is 20 s behind. Its client "open" has a queued message,
 // a will delay of 3 s and an expiry of 5 s.
-func lagging(t *testing.T) site {
-	s := newSite(t)
+func lagging(t *testing.T) testbed {
+	s := newTestbed(t)
 	s.enact()
 	s.allow(onRobot1, &command.Tick{})
 
@@ -27,7 +27,7 @@ func lagging(t *testing.T) site {
 }
 
 // expectAfterJump makes up for the lag of 20 s, and wants each condition to end after its seconds.
-func (s site) expectAfterJump(lasts map[int64]func() bool) {
+func (s testbed) expectAfterJump(lasts map[int64]func() bool) {
 	s.t.Helper()
 	s.now += 20 * second
 	s.lag = 0
@@ -44,7 +44,7 @@ func (s site) expectAfterJump(lasts map[int64]func() bool) {
 }
 
 // declareDead ends the connections of the spare. The deciding member may not serve their users.
-func (s site) declareDead(decidingLag int64) {
+func (s testbed) declareDead(decidingLag int64) {
 	suspect := &command.Suspect{Member: onSpare, Incarnation: 1}
 	s.allow(onBase, suspect)
 	s.allow(onRobot1, suspect)
@@ -53,13 +53,13 @@ func (s site) declareDead(decidingLag int64) {
 }
 
 func TestAJumpAfterAStandstillShortensNoSessionOrWillDelay(t *testing.T) {
-	for name, end := range map[string]func(site){
-		"end":                   func(s site) { s.allow(onSpare, &command.End{Connection: 9, PublishWill: true}) },
-		"operator":              func(s site) { s.allow(onBase, &command.Disconnect{ClientID: "open"}) },
-		"death":                 func(s site) { s.declareDead(s.lag) },
-		"a voter hides it":      func(s site) { s.declareDead(0) },
-		"a voter overstates it": func(s site) { s.declareDead(200 * second) },
-		"restart": func(s site) {
+	for name, end := range map[string]func(testbed){
+		"end":                   func(s testbed) { s.allow(onSpare, &command.End{Connection: 9, PublishWill: true}) },
+		"operator":              func(s testbed) { s.allow(onBase, &command.Disconnect{ClientID: "open"}) },
+		"death":                 func(s testbed) { s.declareDead(s.lag) },
+		"a voter hides it":      func(s testbed) { s.declareDead(0) },
+		"a voter overstates it": func(s testbed) { s.declareDead(200 * second) },
+		"restart": func(s testbed) {
 			s.allow(onBase, &command.Tick{})
 			s.allow(onRobot1, &command.Tick{})
 			s.lag = 0

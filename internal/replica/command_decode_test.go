@@ -178,7 +178,7 @@ func checksSetup(t testing.TB) []command.Command {
 	backlog.Limits[limit.PoolWaiting] = 0
 
 	return []command.Command{
-		&command.AskTrust{Rules: siteRules(t)},
+		&command.AskTrust{Rules: testbedRules(t)},
 		&command.Put{Key: command.UnorderedKey, Value: []byte("a/#\x00b"), If: command.Always},
 		subscription(1, byClient),
 		connectAs(10, "ann", "worker"),

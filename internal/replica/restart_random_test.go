@@ -128,7 +128,7 @@ func newRestarts(t *testing.T, x *rand.Rand, totals *restartTotals) *restarts {
 
 	r := &restarts{
 		reloaded: newReloadedOf(t, founders, at, reachableLimits(x)),
-		members:  firstSiteMembers(founders),
+		members:  firstTestbedMembers(founders),
 		totals:   totals,
 	}
 	r.now = 1e18
@@ -145,8 +145,8 @@ func newRestarts(t *testing.T, x *rand.Rand, totals *restartTotals) *restarts {
 	return r
 }
 
-func firstSiteMembers(n int) *membership.List {
-	return &membership.List{Number: 1, Members: siteMembers.Members[:n]}
+func firstTestbedMembers(n int) *membership.List {
+	return &membership.List{Number: 1, Members: testbedMembers.Members[:n]}
 }
 
 // reachableLimits returns limits of which a few clients can reach some.
@@ -255,7 +255,7 @@ func (r *restarts) resettle(founders int) {
 	r.Resettle(founders)
 	r.twin.Resettle(founders)
 	r.founders = founders
-	r.members = firstSiteMembers(founders)
+	r.members = firstTestbedMembers(founders)
 
 	r.reloadAndCompareHashes("Resettle")
 	r.Machine = r.twin

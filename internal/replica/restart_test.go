@@ -87,8 +87,8 @@ func TestOverdueWillsOfALoneMemberRefuseNoConnection(t *testing.T) {
 	p.crowd(0, 2*most, command.Connect{Will: &command.Message{Topic: "t", QoS: 1}}, nil)
 	p.Overload(0)
 
-	p.SetMembers(firstSiteMembers(2))
-	alone, err := firstSiteMembers(2).Next([]int{1}, nil)
+	p.SetMembers(firstTestbedMembers(2))
+	alone, err := firstTestbedMembers(2).Next([]int{1}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

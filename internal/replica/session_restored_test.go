@@ -38,7 +38,7 @@ func TestFreePacketIDFreesOnlyWhatWasListed(t *testing.T) {
 }
 
 func TestFreePacketIDNeedsTheRightToServeTheUser(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	connect := connectAs(1, "dispatcher", "open")
 	connect.Expiry = 60
 	s.allow(onBase, connect)

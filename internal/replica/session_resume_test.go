@@ -153,7 +153,7 @@ func TestOnlyOtherMembersCheckARecalledDelivery(t *testing.T) {
 }
 
 func TestANewClusterUnderRulesChecksWhatWasRecalled(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact()
 	version := s.allow(onRobot1, connectAs(1, "robot-1", "robot-1"), subscribeFrom(1, 1)).Index
 	past := []command.Past{{Position: command.Position{Index: 1}, Message: &command.Message{Topic: "t/1", QoS: 1}}}
@@ -161,7 +161,7 @@ func TestANewClusterUnderRulesChecksWhatWasRecalled(t *testing.T) {
 
 	s.Resettle(4)
 	s.reload()
-	s.configure(func(m *replica.Machine) { m.SetMembers(siteMembers) })
+	s.configure(func(m *replica.Machine) { m.SetMembers(testbedMembers) })
 	for i := range s.headers {
 		s.headers[i].Number = 0
 	}

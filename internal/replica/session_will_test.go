@@ -53,7 +53,7 @@ func TestAWillOfAnyEarlierLevelGetsOneCheck(t *testing.T) {
 	long := &command.CheckWill{Connection: 1, Check: command.WillCheck{Topic: padded(0, 10_000)}}
 
 	for _, before := range []int{level.First, level.DeniedWills - 1} {
-		s := site{newReloaded(t, before, limits)}
+		s := testbed{newReloaded(t, before, limits)}
 		s.allow(0, leaving("t", connectAs(1, "", "d")), connectAs(2, "", "without"))
 		s.refuse(effect.Invalid, 0, check)
 

@@ -128,7 +128,7 @@ func TestAMemberThatGoesPassesNothingToAnAbsentOneAtQoS2(t *testing.T) {
 }
 
 func TestNewRulesDoNotCountABacklogAsDivertedAgain(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	atQoS2, atQoS1 := subscription(2, byTopic), subscription(1, byTopic)
 	atQoS2.Subscriptions[0].QoS = 2
 	atQoS1.Subscriptions[0].QoS = 1

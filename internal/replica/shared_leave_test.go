@@ -81,7 +81,7 @@ func TestAnOrdinaryGroupGetsMessagesBackFromItsLevel(t *testing.T) {
 }
 
 func TestAMemberThatTrustTakesOutGivesItsMessagesBack(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	member := func(number uint64) *command.Subscribe {
 		cmd := subscription(number, "$share/h/t")
 		cmd.Subscriptions[0].QoS = 1

@@ -228,7 +228,7 @@ func (x *traffic) voteOnTrust() {
 	}
 	wide := trust.Scope{Users: []string{"*", ""}, Nodes: all, Clients: []string{"*", "$foxmq/durable/*"}}
 
-	x.vote(&command.AskTrust{Rules: siteRules(x.t, func(s *trust.Spec) {
+	x.vote(&command.AskTrust{Rules: testbedRules(x.t, func(s *trust.Spec) {
 		s.Off = x.oneIn(5)
 		s.Nodes[onSpare].Administrator = x.oneIn(2)
 		s.Scopes = []trust.Scope{narrow, wide}

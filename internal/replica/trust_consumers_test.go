@@ -12,9 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/effect"
 )
 
-// consumers is a site whose clients work for the queue jobs, and are in a keyed group.
+// consumers is a testbed whose clients work for the queue jobs, and are in a keyed group.
 type consumers struct {
-	site
+	testbed
 	connections uint64
 	users       map[uint64]string // by connection
 	latest      map[string]command.Conn
@@ -70,7 +70,7 @@ func (c *consumers) acknowledge(user string) {
 
 // changeRules gives the robots their right, or takes it. In that case their nodes close them.
 func (c *consumers) changeRules(robotsTake bool, more func(*trust.Spec)) {
-	ask := &command.AskTrust{Rules: siteRules(c.t, more, func(s *trust.Spec) {
+	ask := &command.AskTrust{Rules: testbedRules(c.t, more, func(s *trust.Spec) {
 		s.Scopes[0].Take = nil
 		if robotsTake {
 			s.Scopes[0].Take = []string{"$queue/jobs", "$share/+/key/+"}
@@ -98,7 +98,7 @@ func (c *consumers) interrupt(user string) {
 func TestKeptJobsAndKeyedGroupsLoseNothingWhileRulesChange(t *testing.T) {
 	for seed := range uint64(8) {
 		c := &consumers{
-			site:       newSiteAt(t, level.Bounds),
+			testbed:    newTestbedAt(t, level.Bounds),
 			users:      map[uint64]string{},
 			latest:     map[string]command.Conn{},
 			unacked:    map[string][]effect.Effect{},

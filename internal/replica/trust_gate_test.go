@@ -17,10 +17,10 @@ import (
 )
 
 // eachRobot runs a test on a member, a follower and an administrator. Connection 1 is the robot's.
-func eachRobot(t *testing.T, test func(s site, node int, user string)) {
+func eachRobot(t *testing.T, test func(s testbed, node int, user string)) {
 	for node, user := range map[int]string{onRobot1: "robot-1", onRobot2: "robot-2", onSpare: "robot-3"} {
 		t.Run(user, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			s.enact()
 			s.allow(node, connectAs(1, user, user))
 			test(s, node, user)
@@ -29,7 +29,7 @@ func eachRobot(t *testing.T, test func(s site, node int, user string)) {
 }
 
 func TestGateChecksNodeIDAndWill(t *testing.T) {
-	eachRobot(t, func(s site, node int, user string) {
+	eachRobot(t, func(s testbed, node int, user string) {
 		bidding := connectAs(2, user, user)
 		bidding.Will = &publishOf("winner", true, nil).Message
 		bidding.WillInstructions = &command.Instructions{If: []command.Condition{{}}}
@@ -50,7 +50,7 @@ func TestGateChecksNodeIDAndWill(t *testing.T) {
 
 func TestGateKeepsOtherUsersSessions(t *testing.T) {
 	for _, owner := range []string{"dispatcher", ""} {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.enact()
 		s.allow(onBase, leaving("w", connectAs(1, owner, "open")))
 
@@ -77,7 +77,7 @@ func TestGateKeepsOtherUsersSessions(t *testing.T) {
 }
 
 func TestGateChecksEveryMessage(t *testing.T) {
-	eachRobot(t, func(s site, node int, user string) {
+	eachRobot(t, func(s testbed, node int, user string) {
 		forms := func(name string) []command.Command {
 			own := "state/" + user + "/other"
 			with := func(name string) *command.Instructions {
@@ -116,7 +116,7 @@ func TestGateAllowsOnlyLastingBidsByFirst(t *testing.T) {
 	bid := func() *command.Publish {
 		return publishOf("winner", true, &command.Instructions{If: []command.Condition{{Kind: command.IfAbsent}}})
 	}
-	eachRobot(t, func(s site, node int, user string) {
+	eachRobot(t, func(s testbed, node int, user string) {
 		for _, change := range []func(*command.Publish){
 			func(p *command.Publish) { p.Message.Topic = "other" },
 			func(p *command.Publish) { p.Message.Retain = false },
@@ -140,7 +140,7 @@ func TestGateAllowsOnlyLastingBidsByFirst(t *testing.T) {
 }
 
 func TestGateReservesTheClustersTopics(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact(withoutTopics)
 	s.allow(onRobot1, connectAs(1, "robot-1", "robot-1"), connectAs(2, "robot-1", "$foxmq/durable/robot-1"))
 
@@ -160,7 +160,7 @@ func TestGateReservesTheClustersTopics(t *testing.T) {
 }
 
 func TestGateChecksLateAndAssembledCommands(t *testing.T) {
-	eachRobot(t, func(s site, node int, user string) {
+	eachRobot(t, func(s testbed, node int, user string) {
 		visitor := connectAs(2, user, user)
 		visitor.Mark = &command.Mark{Gone: true}
 		s.allow(onBase, connectAs(1, user, user))
@@ -182,7 +182,7 @@ func TestGateChecksLateAndAssembledCommands(t *testing.T) {
 
 // The twin has no cache, and must count the same work.
 func TestGateRemembersNoOutdatedAnswer(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact(withoutTopics)
 	own := publishOn(1, "state/robot-1")
 	s.allow(onRobot1, connectAs(1, "robot-1", "robot-1"), publishOn(1, "t"), publishOn(1, "t"))
@@ -199,7 +199,7 @@ func TestGateRemembersNoOutdatedAnswer(t *testing.T) {
 }
 
 func TestGateChecksWhatSubscriptionsTake(t *testing.T) {
-	eachRobot(t, func(s site, node int, _ string) {
+	eachRobot(t, func(s testbed, node int, _ string) {
 		s.allow(onBase, &command.SetQueue{Name: "other", Filter: "job"})
 		for _, filter := range []string{
 			"$queue/other/job", "$queue/jobs.dead/job", "$queue/missing/#", "$share/g/work/#", "$share/h/work/1",
@@ -224,7 +224,7 @@ func TestGateChecksWhatSubscriptionsTake(t *testing.T) {
 }
 
 func TestAnOperatorRegainsAQueueThatAScopeWithoutTopicsHasCreated(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact(withoutTopics)
 	create := subscription(1, "$queue/missing/wrong")
 	wanted := &command.SetQueue{Name: "missing", Filter: "right"}
@@ -238,7 +238,7 @@ func TestAnOperatorRegainsAQueueThatAScopeWithoutTopicsHasCreated(t *testing.T) 
 }
 
 func TestGateReservesOperatorsCommands(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact(func(spec *trust.Spec) { spec.Nodes[3].Administrator = true }) // in vain, for a follower
 	s.forbid(onRobot2, connectAs(1, "dispatcher", "dispatcher"))
 
@@ -272,7 +272,7 @@ func TestGateReservesOperatorsCommands(t *testing.T) {
 }
 
 func TestAFollowerChangesOnlyItsOwnInvitation(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	key := madeUpKey(1)
 	own := admissionOf(1, key)
 	s.allow(onBase, invitationOf(1, 0), invitationOf(2, 0), &command.Revoke{Invitation: testToken(2).Invitation()})
@@ -323,7 +323,7 @@ func BenchmarkGate(b *testing.B) {
 
 // Every node can read the key for resuming a claim, and the numbers of all connections.
 func TestAStolenKeyResumesNoClaim(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact()
 	claim := subscription(1, "$foxmq/claim/leader")
 	claim.Lease = &command.Lease{Key: command.HashKey("key"), Length: time.Minute}
@@ -338,7 +338,7 @@ func TestAStolenKeyResumesNoClaim(t *testing.T) {
 
 func TestAProgramActsAsItsNodesUser(t *testing.T) {
 	const id = "$foxmq/durable/robot-1"
-	s := newSite(t)
+	s := newTestbed(t)
 	named := func(cancel bool) *command.Instructions {
 		return &command.Instructions{Once: "1", Timer: &command.Timer{Name: "n", Delay: time.Hour, Cancel: cancel}}
 	}

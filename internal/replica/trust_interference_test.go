@@ -146,7 +146,7 @@ func claimsIn(m *replica.Machine) (all []claims.View) {
 
 // worlds are the two machines. Each has a twin that is loaded from its records, with the same hash.
 type worlds struct {
-	robbed, calm site
+	robbed, calm testbed
 	captured     int
 	differences  map[string]string      // the first one in each aspect
 	outcomes     map[effect.Outcome]int // of the captured node's commands
@@ -154,7 +154,7 @@ type worlds struct {
 
 // apply gives both machines a transaction, and compares them.
 func (w *worlds) apply(node int, cmd command.Command, pause int64) effect.Outcome {
-	look := func(s site, cmd command.Command) (outsideView, effect.Outcome) {
+	look := func(s testbed, cmd command.Command) (outsideView, effect.Outcome) {
 		s.now += pause
 		res := s.apply(node, cmd)
 		if node < len(s.headers) {
@@ -188,13 +188,13 @@ func (w *worlds) apply(node int, cmd command.Command, pause int64) effect.Outcom
 // rob runs one history, until so many aspects differ.
 func rob(t *testing.T, seed uint64, rules func(*trust.Spec), enough int) *worlds {
 	w := &worlds{
-		robbed:      newSite(t),
-		calm:        newSite(t),
+		robbed:      newTestbed(t),
+		calm:        newTestbed(t),
 		captured:    []int{onRobot1, onRobot2}[seed%2],
 		differences: map[string]string{},
 		outcomes:    map[effect.Outcome]int{},
 	}
-	for _, s := range []site{w.robbed, w.calm} {
+	for _, s := range []testbed{w.robbed, w.calm} {
 		s.every = 25
 		s.enact(rules)
 

@@ -17,7 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/limit"
 )
 
-// The nodes of a site. Base and spare are the administrators.
+// The nodes of a testbed. Base and spare are the administrators.
 const (
 	onBase = iota
 	onSpare
@@ -26,14 +26,14 @@ const (
 	onRobot2 = follower.FirstNumber
 )
 
-var siteMembers = membership.Founding([]*ecdsa.PublicKey{
+var testbedMembers = membership.Founding([]*ecdsa.PublicKey{
 	&testSecret(0).PublicKey, &testSecret(1).PublicKey, &testSecret(2).PublicKey, &testSecret(5).PublicKey,
 })
 
-// siteRules returns the rules of a site, after some changes. The robots have the first scope.
-func siteRules(t testing.TB, changes ...func(*trust.Spec)) *trust.Rules {
+// testbedRules returns the rules of a testbed, after some changes. The robots have the first scope.
+func testbedRules(t testing.TB, changes ...func(*trust.Spec)) *trust.Rules {
 	t.Helper()
-	member := func(number int) trust.Fingerprint { return trust.FingerprintOfKey(siteMembers.Members[number].Key) }
+	member := func(number int) trust.Fingerprint { return trust.FingerprintOfKey(testbedMembers.Members[number].Key) }
 	invitation := testToken(0).Invitation()
 	spec := trust.Spec{
 		Nodes: []trust.Node{
@@ -77,7 +77,7 @@ func withoutTopics(s *trust.Spec) {
 
 // largestRules has as many nodes and scopes as fit. Each variant is different.
 func largestRules(t testing.TB, variant int) *trust.Rules {
-	return siteRules(t, func(s *trust.Spec) {
+	return testbedRules(t, func(s *trust.Spec) {
 		for i := len(s.Nodes); i < trust.MaxNodes; i++ {
 			name := padded(i+variant, trust.MaxName)
 			s.Nodes = append(s.Nodes, trust.Node{Name: name, Fingerprint: trust.FingerprintOf([]byte(name))})
@@ -88,33 +88,33 @@ func largestRules(t testing.TB, variant int) *trust.Rules {
 	})
 }
 
-// site is a reloaded machine that knows its members' keys.
-type site struct{ *reloaded }
+// testbed is a reloaded machine that knows its members' keys.
+type testbed struct{ *reloaded }
 
-func newSiteAt(t *testing.T, at int) site {
-	s := site{newReloaded(t, at, limit.Defaults)}
-	s.configure(func(m *replica.Machine) { m.SetMembers(siteMembers) })
+func newTestbedAt(t *testing.T, at int) testbed {
+	s := testbed{newReloaded(t, at, limit.Defaults)}
+	s.configure(func(m *replica.Machine) { m.SetMembers(testbedMembers) })
 	return s
 }
 
-// newSite returns a site with a follower and the queue jobs, but without rules.
-func newSite(t *testing.T) site {
-	s := newSiteAt(t, level.Highest)
+// newTestbed returns a testbed with a follower and the queue jobs, but without rules.
+func newTestbed(t *testing.T) testbed {
+	s := newTestbedAt(t, level.Highest)
 	s.allow(onBase, invitationOf(0, 0), admissionOf(0, madeUpKey(1)), &command.SetQueue{Name: "jobs", Filter: "job"})
 	s.allow(onRobot2, &command.StartFollower{})
 	return s
 }
 
 // enact puts rules in force, and returns the result of the deciding vote.
-func (s site) enact(changes ...func(*trust.Spec)) *effect.Result {
-	ask := &command.AskTrust{Rules: siteRules(s.t, changes...)}
+func (s testbed) enact(changes ...func(*trust.Spec)) *effect.Result {
+	ask := &command.AskTrust{Rules: testbedRules(s.t, changes...)}
 	s.allow(onUnnamed, ask)
 	s.allow(onSpare, ask)
 	return s.allow(onBase, ask)
 }
 
 // allow wants all commands to be applied, and returns the last result.
-func (s site) allow(node int, commands ...command.Command) (res *effect.Result) {
+func (s testbed) allow(node int, commands ...command.Command) (res *effect.Result) {
 	s.t.Helper()
 	for _, cmd := range commands {
 		res = s.apply(node, cmd)
@@ -126,7 +126,7 @@ func (s site) allow(node int, commands ...command.Command) (res *effect.Result) 
 }
 
 // refuse wants each command to have the outcome, and to change nothing.
-func (s site) refuse(want effect.Outcome, node int, commands ...command.Command) {
+func (s testbed) refuse(want effect.Outcome, node int, commands ...command.Command) {
 	s.t.Helper()
 	contents := func() records {
 		all := maps.Clone(s.disk)
@@ -148,13 +148,13 @@ func (s site) refuse(want effect.Outcome, node int, commands ...command.Command)
 	}
 }
 
-func (s site) forbid(node int, commands ...command.Command) {
+func (s testbed) forbid(node int, commands ...command.Command) {
 	s.t.Helper()
 	s.refuse(effect.Forbidden, node, commands...)
 }
 
 // resumes applies a CONNECT, and reports whether its session was present.
-func (s site) resumes(node int, c *command.Connect) bool {
+func (s testbed) resumes(node int, c *command.Connect) bool {
 	s.t.Helper()
 	return slices.ContainsFunc(s.allow(node, c).Effects, func(e effect.Effect) bool {
 		return e.Kind == effect.Connected && e.Session.Present
@@ -162,7 +162,7 @@ func (s site) resumes(node int, c *command.Connect) bool {
 }
 
 // finishReview ticks when the machine asks for it, and returns all effects.
-func (s site) finishReview() (effects []effect.Effect) {
+func (s testbed) finishReview() (effects []effect.Effect) {
 	for s.ReviewsSessions() {
 		beat, _, wanted := s.Beat()
 		if !wanted || beat > second {
@@ -198,8 +198,8 @@ func topicsIn(effects []effect.Effect) (topics []string) {
 
 // lastVote has all members but 0 that are needed vote for rules, and returns the deciding vote.
 func (p *priced) lastVote(changes ...func(*trust.Spec)) *command.AskTrust {
-	p.SetMembers(siteMembers)
-	ask := &command.AskTrust{Rules: siteRules(p.t, changes...)}
+	p.SetMembers(testbedMembers)
+	ask := &command.AskTrust{Rules: testbedRules(p.t, changes...)}
 	p.must(1, ask)
 	p.must(2, ask)
 	return ask

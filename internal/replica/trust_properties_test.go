@@ -8,7 +8,7 @@ import (
 )
 
 func TestGateLetsNoInstructionReachSubscribers(t *testing.T) {
-	eachRobot(t, func(s site, node int, user string) {
+	eachRobot(t, func(s testbed, node int, user string) {
 		own := "state/" + user
 		forms := func(connection uint64, name, value string) []command.Command {
 			payloadFormat := mqtt.UserProperties{1, 0}

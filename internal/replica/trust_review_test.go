@@ -15,7 +15,7 @@ import (
 
 func TestNewRulesEndWhatTheyForbid(t *testing.T) {
 	for _, slowly := range []bool{false, true} {
-		s := newSite(t)
+		s := newTestbed(t)
 		if slowly {
 			s.configure((*replica.Machine).ReviewSlowly)
 		}
@@ -62,9 +62,9 @@ func TestNewRulesEndWhatTheyForbid(t *testing.T) {
 	}
 }
 
-// A site is reloaded after each command.
+// A testbed is reloaded after each command.
 func TestASessionRemembersALostGroupUntilItsNextConnect(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.allow(onRobot1, connectAs(1, "robot-1", "robot-1"), subscription(1, "$share/h/t"), &command.End{Connection: 1})
 	s.enact()
 	s.finishReview()
@@ -81,7 +81,7 @@ func TestASessionRemembersALostGroupUntilItsNextConnect(t *testing.T) {
 }
 
 func TestNothingForbiddenIsPublishedBeforeItsReview(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.configure((*replica.Machine).ReviewSlowly)
 	visitor := leaving("state/robot-1", connectAs(2, "robot-1", "robot-1"))
 	visitor.Mark = &command.Mark{Gone: true}
@@ -114,7 +114,7 @@ func TestAForbiddenConnectionEndsAtItsNextCommand(t *testing.T) {
 		&command.Unsubscribe{Connection: 1, Filters: []string{"t"}},
 		&command.End{Connection: 1, PublishWill: true, HasExpiry: true},
 	} {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.configure((*replica.Machine).ReviewSlowly)
 		s.allow(onBase, connectAs(1, "dispatcher", "dispatcher"))
 		s.allow(onRobot1, leaving("state/robot-1", connectAs(1, "robot-1", "robot-1")), subscription(1, "t"))
@@ -139,11 +139,11 @@ func TestAForbiddenConnectionEndsAtItsNextCommand(t *testing.T) {
 // A session remembers only the number of its last node, which a replacement inherits.
 func TestAProgramInheritsNoGroupFromTheOperator(t *testing.T) {
 	const id = "$foxmq/durable/robot-1"
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact()
 	s.allow(onSpare, connectAs(1, "", id), subscription(1, "$share/h/t"), &command.End{Connection: 1})
 
-	keys := siteMembers.Keys()
+	keys := testbedMembers.Keys()
 	keys[onSpare], keys[onRobot1] = keys[onRobot1], keys[onSpare]
 	s.configure(func(m *replica.Machine) { m.SetMembers(membership.Founding(keys)) })
 
@@ -154,7 +154,7 @@ func TestAProgramInheritsNoGroupFromTheOperator(t *testing.T) {
 }
 
 func TestASessionWithoutAUserIsCheckedWhenItResumes(t *testing.T) {
-	s := newSiteAt(t, level.First)
+	s := newTestbedAt(t, level.First)
 	s.allow(onBase, leaving("w", connectAs(1, "", "open")), subscription(1, "t", "$share/h/u", "$share/g/work/1"),
 		publishOf("t", false, nil))
 	s.raise(level.Highest)
@@ -190,7 +190,7 @@ func TestTheReviewOfManySessionsIsSliced(t *testing.T) {
 // A loaded machine behaves the same, also in the middle of a review.
 func TestAnyCommandsWhileRulesChange(t *testing.T) {
 	for seed := range uint64(20) {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.configure((*replica.Machine).ReviewSlowly)
 		s.every = 3
 		x := anyFields{rand.New(rand.NewPCG(seed, 4)), s.Machine}
@@ -218,7 +218,7 @@ func TestAnyCommandsWhileRulesChange(t *testing.T) {
 }
 
 func TestNewRulesApplyToAConnectionThatStays(t *testing.T) {
-	eachRobot(t, func(s site, node int, user string) {
+	eachRobot(t, func(s testbed, node int, user string) {
 		old, later := publishOn(1, "state/"+user), publishOn(1, "later")
 		s.allow(node, old)
 		s.forbid(node, later)
@@ -239,7 +239,7 @@ func TestASessionInAnotherSpellingStaysItsUsers(t *testing.T) {
 		{"zoe\u0301", "zo\u00eb", false},
 		{"zoe\u0308\u32ff", "zo\u00eb\u32ff", false}, // Unicode 12.1
 	} {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.allow(onBase, connectAs(1, row.stored, "open"))
 		s.enact(func(spec *trust.Spec) { spec.Scopes[1].Users = []string{row.listed} })
 
@@ -267,7 +267,7 @@ func TestNewRulesSpareOnlyTheWillOfAnElection(t *testing.T) {
 		{"door", "door", "free", false},
 	} {
 		for _, slowly := range []bool{false, true} {
-			s := newSite(t)
+			s := newTestbed(t)
 			if slowly {
 				s.configure((*replica.Machine).ReviewSlowly)
 			}

@@ -12,12 +12,12 @@ import (
 )
 
 func TestASupermajorityChangesTheRules(t *testing.T) {
-	rules, off := siteRules(t), siteRules(t, switchOff)
-	if res := newSiteAt(t, level.Bounds).apply(0, &command.AskTrust{Rules: rules}); res.Outcome != effect.Invalid {
+	rules, off := testbedRules(t), testbedRules(t, switchOff)
+	if res := newTestbedAt(t, level.Bounds).apply(0, &command.AskTrust{Rules: rules}); res.Outcome != effect.Invalid {
 		t.Errorf("below its level, a vote is %s", outcomes[res.Outcome])
 	}
 
-	s := newSite(t)
+	s := newTestbed(t)
 	s.refuse(effect.Invalid, onRobot2, &command.AskTrust{Rules: rules})
 	for i, step := range []struct {
 		member     int
@@ -53,7 +53,7 @@ func TestASupermajorityChangesTheRules(t *testing.T) {
 
 func TestALeavingMembersVoteOnTheRulesEnds(t *testing.T) {
 	c, next, newcomer := newChanging(t, level.Highest)
-	ask := &command.AskTrust{Rules: siteRules(t)}
+	ask := &command.AskTrust{Rules: testbedRules(t)}
 	c.apply(1, ask, effect.Applied) // it leaves
 	c.apply(3, ask, effect.Applied) // it is replaced
 	for member := range 4 {
@@ -79,7 +79,7 @@ func TestALeavingMembersVoteOnTheRulesEnds(t *testing.T) {
 // A full cluster takes the largest file over thin links, and stores it once.
 func TestVotesOnTheRulesHaveTheirOwnBound(t *testing.T) {
 	p := newPriced(t)
-	p.SetMembers(siteMembers)
+	p.SetMembers(testbedMembers)
 	p.offer(tightBound)
 	p.fill("Ban")
 
@@ -106,7 +106,7 @@ func TestVotesOnTheRulesHaveTheirOwnBound(t *testing.T) {
 }
 
 func TestOnlyTheWholeKeyGivesAName(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact(func(spec *trust.Spec) {
 		similar := testToken(1).Invitation()
 		similar[len(similar)-1]++
@@ -127,7 +127,7 @@ func TestOnlyTheWholeKeyGivesAName(t *testing.T) {
 }
 
 func TestResettleKeepsScopesAndNames(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.configure((*replica.Machine).ReviewSlowly)
 	s.allow(onBase, connectAs(1, "", "$foxmq/durable/d"), leaving("w", connectAs(2, "dispatcher", "dispatcher")),
 		subscription(1, "$share/h/t"))
@@ -146,7 +146,7 @@ func TestResettleKeepsScopesAndNames(t *testing.T) {
 		t.Fatal("the result depends on the keys")
 	}
 
-	s.SetMembers(siteMembers)
+	s.SetMembers(testbedMembers)
 	for i := range s.headers {
 		s.headers[i].Number = 0
 	}
@@ -164,7 +164,7 @@ func TestResettleKeepsScopesAndNames(t *testing.T) {
 }
 
 func TestADeposedAdministratorLosesItsBridges(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.enact()
 	claim := &command.SteerBridge{Name: "b", Action: command.Claim}
 	s.allow(onSpare, &command.SetBridges{Specs: []command.BridgeSpec{{Name: "b"}}}, claim)

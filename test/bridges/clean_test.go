@@ -181,14 +181,14 @@ func TestACleanBridgeSetsABadRetainedMessageAside(t *testing.T) {
 	}
 }
 
-func (s *site) retain(topic, payload string) {
+func (s *location) retain(topic, payload string) {
 	s.t.Helper()
 	kit.Publish(s.t, kit.Dial(s.t, s.Nodes[s.at].MQTT, client.Options{}), topic, payload, 1, true)
 }
 
-func (s *site) awaitCleanBridges() { s.awaitLevel(level.CleanBridges) }
+func (s *location) awaitCleanBridges() { s.awaitLevel(level.CleanBridges) }
 
-func (s *site) awaitLevel(wanted uint64) {
+func (s *location) awaitLevel(wanted uint64) {
 	s.Nodes[0].Await("the level for the bridge's keys", func() bool {
 		status, _ := s.Status(0)
 		return status.Node.Level.Level >= wanted

@@ -18,7 +18,7 @@ import (
 // closingBroker closes the connection for topics, payloads and filters with "private" in them. It
 // keeps no sessions, and answers a subscription with one message whose topic is the filter.
 type closingBroker struct {
-	*site
+	*location
 	got    payloadList
 	closes atomic.Int64
 	all    atomic.Bool // it closes for every message
@@ -27,7 +27,7 @@ type closingBroker struct {
 
 func startClosingBroker(t *testing.T, rules, settings string) *closingBroker {
 	t.Parallel()
-	b := &closingBroker{site: start(t, 1)}
+	b := &closingBroker{location: start(t, 1)}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	b.check(err)
 	t.Cleanup(func() { listener.Close() })

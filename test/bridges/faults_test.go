@@ -77,7 +77,7 @@ const (
 
 // trial sends numbered messages both ways, a tenth of them in each phase.
 type trial struct {
-	*site
+	*location
 	kind
 	witness       remotes.Server
 	sent, refused int
@@ -106,7 +106,7 @@ func TestFaults(t *testing.T) {
 
 func newTrial(t *testing.T, k kind) *trial {
 	witness, in := remotes.Webhook(t), ""
-	r := &trial{site: start(t, 4, "--node-timeout", sized("3s", "10s")), kind: k, witness: witness}
+	r := &trial{location: start(t, 4, "--node-timeout", sized("3s", "10s")), kind: k, witness: witness}
 	if k.put != nil {
 		in = `{ from = "inbound", to = "in" }`
 	}

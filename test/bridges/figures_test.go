@@ -66,7 +66,7 @@ func TestLongOutage(t *testing.T) {
 }
 
 // disk returns the space that the stream's files take, in whole blocks.
-func (s *site) disk() (bytes int64) {
+func (s *location) disk() (bytes int64) {
 	const block = 4096
 	files, _ := os.ReadDir(filepath.Join(s.DataDir(s.at), store.HistoryDir))
 	for _, f := range files {
@@ -89,7 +89,7 @@ func TestKafkaRate(t *testing.T) {
 		began := time.Now()
 		var all sync.WaitGroup
 		for i := range publishers {
-			at, topic := site{s.Cluster, t, i % len(s.Nodes)}, fmt.Sprint("out/", i)
+			at, topic := location{s.Cluster, t, i % len(s.Nodes)}, fmt.Sprint("out/", i)
 			all.Go(func() { at.publish(0, each, func(int) (string, string) { return topic, payload }) })
 		}
 		all.Wait()

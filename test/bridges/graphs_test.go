@@ -123,25 +123,25 @@ func retain(t *testing.T, c *client.Client, messages ...string) {
 	}
 }
 
-// link is a bridge of the site owner. Each direction carries t/#, and puts its text after the t/.
+// link is a bridge of the location owner. Each direction carries t/#, and puts its text after the t/.
 type link struct {
 	owner, peer int
 	in, out     *string
 }
 
-// graph is some clusters, and perhaps a Mosquitto as the last site.
+// graph is some clusters, and perhaps a Mosquitto as the last location.
 type graph struct {
-	clusters, sites int
-	links           []link
+	clusters, locations int
+	links               []link
 }
 
 func randomGraph(seed uint64) graph {
 	r := rand.New(rand.NewPCG(seed, 0))
 	g := graph{clusters: 2 + int(seed%3)}
-	g.sites = g.clusters + int(seed%2)
+	g.locations = g.clusters + int(seed%2)
 	for i := range g.clusters + 1 + r.IntN(3) {
 		l := link{owner: i % g.clusters}
-		l.peer = (l.owner + 1 + r.IntN(g.sites-1)) % g.sites
+		l.peer = (l.owner + 1 + r.IntN(g.locations-1)) % g.locations
 		renames := []string{"", "", fmt.Sprint(i, "/")}
 		ways := 1 + r.IntN(3)
 		if ways&1 != 0 {
@@ -157,31 +157,31 @@ func randomGraph(seed uint64) graph {
 
 // spread calls arrive for each copy of a message: it takes every route that enters no cluster twice
 // and does not turn round in a bridge.
-func (g graph) spread(site int, rest string, passed []int, by int, arrive func(site int, topic string)) {
-	if slices.Contains(passed, site) {
+func (g graph) spread(location int, rest string, passed []int, by int, arrive func(location int, topic string)) {
+	if slices.Contains(passed, location) {
 		return
 	}
-	if arrive(site, "t/"+rest); site < g.clusters {
-		passed = append(slices.Clip(passed), site)
+	if arrive(location, "t/"+rest); location < g.clusters {
+		passed = append(slices.Clip(passed), location)
 	}
 	for i, l := range g.links {
-		if i != by && l.owner == site && l.out != nil {
+		if i != by && l.owner == location && l.out != nil {
 			g.spread(l.peer, *l.out+rest, passed, i, arrive)
 		}
-		if i != by && l.peer == site && l.in != nil {
+		if i != by && l.peer == location && l.in != nil {
 			g.spread(l.owner, *l.in+rest, passed, i, arrive)
 		}
 	}
 }
 
-// start runs the graph, and returns the addresses of its sites when all bridges have subscribed.
+// start runs the graph, and returns the addresses of its locations when all bridges have subscribed.
 func (g graph) start(t *testing.T) (addrs []string) {
 	var clusters []embedded
 	for range g.clusters {
 		clusters = append(clusters, embed(t))
 		addrs = append(addrs, clusters[len(addrs)].Addr(0))
 	}
-	if g.sites > g.clusters {
+	if g.locations > g.clusters {
 		addrs = append(addrs, remotes.Mosquitto(t).Direct)
 	}
 	configs, ready := make([]string, g.clusters), make([][]string, g.clusters)
@@ -202,7 +202,7 @@ func (g graph) start(t *testing.T) (addrs []string) {
 		retain(t, kit.Dial(t, addr, client.Options{}), "hello=1")
 	}
 	for i, c := range clusters {
-		t.Logf("site %d at %s:\n%s", i, addrs[i], configs[i])
+		t.Logf("location %d at %s:\n%s", i, addrs[i], configs[i])
 		c.apply("%s", configs[i])
 	}
 	for i := range clusters {
@@ -211,7 +211,7 @@ func (g graph) start(t *testing.T) (addrs []string) {
 	return addrs
 }
 
-// Every site publishes a message, a retained one, a deletion, a will, and a last message. Whatever
+// Every location publishes a message, a retained one, a deletion, a will, and a last message. Whatever
 // circled would come too often while the later ones travel.
 func TestRandomGraphs(t *testing.T) {
 	t.Parallel()
@@ -228,7 +228,7 @@ func TestRandomGraphs(t *testing.T) {
 			for _, kind := range []string{"plain", "retained", "", "will", "last"} {
 				for from, w := range watchers {
 					name := fmt.Sprint("from", from)
-					g.spread(from, name, nil, -1, func(site int, topic string) { most[site][topic+"="+kind]++ })
+					g.spread(from, name, nil, -1, func(location int, topic string) { most[location][topic+"="+kind]++ })
 					if kind == "will" {
 						will := &mqtt.Will{Topic: "t/" + name, Payload: []byte(kind), QoS: 1}
 						kit.Dial(t, addrs[from],
@@ -237,14 +237,14 @@ func TestRandomGraphs(t *testing.T) {
 						kit.Publish(t, w.Client, "t/"+name, kind, 1, kind == "retained" || kind == "")
 					}
 				}
-				for site, w := range watchers {
-					awaitCopies(w, most[site])
+				for location, w := range watchers {
+					awaitCopies(w, most[location])
 				}
 			}
-			for site, w := range watchers {
+			for location, w := range watchers {
 				for message, n := range w.counts() {
-					if n > most[site][message] {
-						t.Errorf("site %d got %s %d times, want %d", site, message, n, most[site][message])
+					if n > most[location][message] {
+						t.Errorf("location %d got %s %d times, want %d", location, message, n, most[location][message])
 					}
 				}
 			}

@@ -19,7 +19,7 @@ import (
 // cluster behind.
 func TestRingOfClusters(t *testing.T) {
 	t.Parallel()
-	ring := []*site{start(t, 1), start(t, 1), start(t, 1)}
+	ring := []*location{start(t, 1), start(t, 1), start(t, 1)}
 	for i, s := range ring {
 		s.apply(`bridge = [{ name = "next", out = [{ filter = "#" }], mqtt.url = "mqtt://%s" }]`,
 			ring[(i+1)%len(ring)].Nodes[0].MQTT)
@@ -74,7 +74,7 @@ func TestInvalidTopicIsSetAside(t *testing.T) {
 	}
 }
 
-// exchange has each of two sites publish twice, in turns, and fails unless both get each message as
+// exchange has each of two locations publish twice, in turns, and fails unless both get each message as
 // often as they should.
 func exchange(t *testing.T, a, b embedded, echoes int) {
 	watchers := []*watcher{watch(t, a.Addr(0), "t/#"), watch(t, b.Addr(0), "t/#")}

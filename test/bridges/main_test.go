@@ -41,19 +41,19 @@ func sized[T any](small, large T) T {
 	return small
 }
 
-// site is a cluster, and the node of it that the test talks to.
-type site struct {
+// location is a cluster, and the node of it that the test talks to.
+type location struct {
 	*cluster.Cluster
 	t  *testing.T
 	at int
 }
 
-func start(t *testing.T, nodes int, flags ...string) *site {
-	return siteOf(t, cluster.Start(t, nodes, flags...))
+func start(t *testing.T, nodes int, flags ...string) *location {
+	return locationOf(t, cluster.Start(t, nodes, flags...))
 }
 
-func siteOf(t *testing.T, c *cluster.Cluster) *site {
-	s := &site{Cluster: c, t: t}
+func locationOf(t *testing.T, c *cluster.Cluster) *location {
+	s := &location{Cluster: c, t: t}
 	s.Nodes[0].Await("the level for bridges", func() bool {
 		status, _ := s.Status(0)
 		return status.Node.Level.Level >= 6
@@ -61,14 +61,14 @@ func siteOf(t *testing.T, c *cluster.Cluster) *site {
 	return s
 }
 
-func (s *site) check(err error) {
+func (s *location) check(err error) {
 	if s.t.Helper(); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
 // write writes a file below the configuration directory, and returns its path.
-func (s *site) write(name, text string) string {
+func (s *location) write(name, text string) string {
 	path := filepath.Join(s.Dir(), name)
 	s.check(os.MkdirAll(filepath.Dir(path), 0o700))
 	s.check(os.WriteFile(path, []byte(text), 0o600))
@@ -76,7 +76,7 @@ func (s *site) write(name, text string) string {
 }
 
 // try runs foxmq bridge.
-func (s *site) try(args ...string) (string, error) {
+func (s *location) try(args ...string) (string, error) {
 	cmd := exec.Command(cluster.Binary(s.t),
 		append(append([]string{"bridge"}, args...), "--admin-addr", s.Nodes[s.at].Admin)...)
 	out, err := cmd.CombinedOutput()
@@ -84,7 +84,7 @@ func (s *site) try(args ...string) (string, error) {
 }
 
 // run runs foxmq bridge, which has to succeed and print a text.
-func (s *site) run(want string, args ...string) string {
+func (s *location) run(want string, args ...string) string {
 	s.t.Helper()
 	out, err := s.try(args...)
 	if repeatable := args[0] == "pause" || args[0] == "resume"; repeatable && orderedLate(out) {
@@ -102,7 +102,7 @@ func orderedLate(out string) bool {
 }
 
 // fails runs foxmq bridge, which has to fail with a text.
-func (s *site) fails(want string, args ...string) {
+func (s *location) fails(want string, args ...string) {
 	s.t.Helper()
 	if out, err := s.try(args...); err == nil || !strings.Contains(out, want) {
 		s.t.Errorf("foxmq bridge %v: %v\n%s\nwant the error %q", args, err, out, want)
@@ -110,7 +110,7 @@ func (s *site) fails(want string, args ...string) {
 }
 
 // apply applies a configuration, again if a busy machine has not ordered it in time.
-func (s *site) apply(format string, args ...any) {
+func (s *location) apply(format string, args ...any) {
 	s.t.Helper()
 	file := s.write("bridges.toml", fmt.Sprintf(format, args...))
 	kit.Await(s.t, "the configuration to be ordered", func() bool {
@@ -123,7 +123,7 @@ func (s *site) apply(format string, args ...any) {
 }
 
 // await waits until something holds for a bridge.
-func (s *site) await(name, what string, holds func(*bridge.Bridge) bool) (found bridge.Bridge) {
+func (s *location) await(name, what string, holds func(*bridge.Bridge) bool) (found bridge.Bridge) {
 	s.t.Helper()
 	node := s.Nodes[s.at]
 	token := node.Token()
@@ -150,7 +150,7 @@ func (s *site) await(name, what string, holds func(*bridge.Bridge) bool) (found 
 func idle(b *bridge.Bridge) bool { return b.State == "running" && b.LagMessages == 0 }
 
 // avoidOwner returns the owner of a bridge, and has the test talk to another node.
-func (s *site) avoidOwner(name string) int {
+func (s *location) avoidOwner(name string) int {
 	s.t.Helper()
 	owner := *s.await(name, "an owner", func(b *bridge.Bridge) bool { return b.Owner != nil }).Owner
 	s.at = (owner + 1) % len(s.Nodes)
@@ -158,14 +158,14 @@ func (s *site) avoidOwner(name string) int {
 	return owner
 }
 
-func (s *site) awaitLog(node int, text string) {
+func (s *location) awaitLog(node int, text string) {
 	s.t.Helper()
 	s.Nodes[node].Await(text, func() bool { return strings.Contains(s.Nodes[node].Said(), text) })
 }
 
 // publish publishes the messages with the numbers from first up to before end, and waits until all
 // are ordered.
-func (s *site) publish(first, end int, message func(n int) (topic, payload string)) {
+func (s *location) publish(first, end int, message func(n int) (topic, payload string)) {
 	s.t.Helper()
 	c := kit.Dial(s.t, s.Nodes[s.at].MQTT, client.Options{Inflight: 1000})
 	defer c.Disconnect()
@@ -182,13 +182,13 @@ func (s *site) publish(first, end int, message func(n int) (topic, payload strin
 }
 
 // say publishes some payloads on a topic.
-func (s *site) say(topic string, payloads ...string) {
+func (s *location) say(topic string, payloads ...string) {
 	s.t.Helper()
 	s.publish(0, len(payloads), func(n int) (string, string) { return topic, payloads[n] })
 }
 
 // listen subscribes, and returns a function that returns the next message.
-func (s *site) listen(filter string) func() mqtt.Publish {
+func (s *location) listen(filter string) func() mqtt.Publish {
 	got := make(chan mqtt.Publish, 1000)
 	kit.Subscribe(s.t, kit.Dial(s.t, s.Nodes[s.at].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) {
 		got <- mqtt.Publish{Topic: p.Topic, Payload: bytes.Clone(p.Payload), Forward: bytes.Clone(p.Forward)}
@@ -205,7 +205,7 @@ func (s *site) listen(filter string) func() mqtt.Publish {
 }
 
 // expect fails the test unless the next message has the topic and the payload.
-func (s *site) expect(next func() mqtt.Publish, topic, payload string) {
+func (s *location) expect(next func() mqtt.Publish, topic, payload string) {
 	s.t.Helper()
 	if p := next(); p.Topic != topic || string(p.Payload) != payload {
 		s.t.Fatalf("got %q on %s, want %q on %s", p.Payload, p.Topic, payload, topic)

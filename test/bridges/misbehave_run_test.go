@@ -23,7 +23,7 @@ import (
 // The bridge "both" sends and receives, and "fetch" only receives. Each reads the source that has
 // its name. A payload is the name of its sequence and a number.
 type rowRun struct {
-	*site
+	*location
 	otherSide
 	row      misbehaviour
 	bridges  []string
@@ -59,7 +59,7 @@ func (l *payloadList) all() []string {
 }
 
 func runRow(t *testing.T, kind string, row misbehaviour) {
-	r := &rowRun{site: start(t, 1, row.flags...), row: row, sent: map[string][]string{}}
+	r := &rowRun{location: start(t, 1, row.flags...), row: row, sent: map[string][]string{}}
 	r.otherSide = otherSides[kind](r)
 	r.client = kit.Dial(t, r.Nodes[0].MQTT, client.Options{KeepAlive: 600, OnMessage: func(p *mqtt.Publish) {
 		if strings.HasPrefix(p.Topic, "in/") {

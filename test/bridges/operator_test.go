@@ -95,7 +95,7 @@ func TestOnlyTheFailingKeyWaits(t *testing.T) {
 
 func TestARefusedMessageKeepsItsPermissions(t *testing.T) {
 	t.Parallel()
-	s, hook := siteOf(t, cluster.New(t, cluster.Config{
+	s, hook := locationOf(t, cluster.New(t, cluster.Config{
 		Nodes: 1,
 		Flags: []string{"--keep-stream", "1h"},
 		Files: map[string]string{
@@ -130,7 +130,7 @@ func TestARefusedMessageKeepsItsPermissions(t *testing.T) {
 
 func TestAMessageThatIsRefusedTwiceKeepsItsPermissions(t *testing.T) {
 	t.Parallel()
-	s, hook := siteOf(t, cluster.New(t, cluster.Config{Nodes: 1, Files: map[string]string{
+	s, hook := locationOf(t, cluster.New(t, cluster.Config{Nodes: 1, Files: map[string]string{
 		"permissions.toml": "[permissions.'*']\ntopic = [{filter = 'out/secret', allowed = ['publish']}]",
 	}})), remotes.Webhook(t)
 	hook.Answer(func(remotes.Got) int { return http.StatusGone })
@@ -294,7 +294,7 @@ func TestStreamIsGone(t *testing.T) {
 
 // backlogWithGap runs a node whose stopped webhook is due "before" and "after" on each topic. The
 // stream between them is lost.
-func backlogWithGap(t *testing.T, topics ...string) (*site, *remotes.WebhookServer) {
+func backlogWithGap(t *testing.T, topics ...string) (*location, *remotes.WebhookServer) {
 	s, hook := start(t, 1), remotes.Webhook(t)
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "")

@@ -11,7 +11,7 @@ import (
 )
 
 // operate runs a command of foxmq, which has to succeed.
-func (s *site) operate(args ...string) {
+func (s *location) operate(args ...string) {
 	s.t.Helper()
 	cmd := exec.Command(cluster.Binary(s.t), append(args, "--admin-addr", s.Nodes[s.at].Admin)...)
 	if out, err := cmd.CombinedOutput(); err != nil {

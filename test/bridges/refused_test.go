@@ -22,7 +22,7 @@ import (
 )
 
 // refusals waits until so many messages are set aside, and returns them.
-func (s *site) refusals(count int) (all []bridge.Refusal) {
+func (s *location) refusals(count int) (all []bridge.Refusal) {
 	s.t.Helper()
 	kit.Await(s.t, fmt.Sprint(count, " refused messages"), func() bool {
 		s.check(json.Unmarshal([]byte(s.run("", "refused", "list", "--json")), &all))
@@ -32,7 +32,7 @@ func (s *site) refusals(count int) (all []bridge.Refusal) {
 }
 
 // command runs foxmq, and returns what it prints.
-func (s *site) command(args ...string) string {
+func (s *location) command(args ...string) string {
 	s.t.Helper()
 	out, err := exec.Command(cluster.Binary(s.t), args...).Output()
 	s.check(err)

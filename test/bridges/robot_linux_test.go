@@ -15,7 +15,7 @@ import (
 )
 
 // written returns how many bytes the first node has sent to its disk.
-func (s *site) written() (bytes int) {
+func (s *location) written() (bytes int) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.Pid(0)))
 	s.check(err)
 	_, rest, _ := strings.Cut(string(text), "\nwrite_bytes:")

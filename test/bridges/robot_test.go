@@ -94,7 +94,7 @@ func TestARobotTellsMosquittoWhetherItIsThere(t *testing.T) {
 
 func TestARobotLeavesANodeWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	fleet := siteOf(t, cluster.New(t, cluster.Config{Nodes: 4, Behind: true}))
+	fleet := locationOf(t, cluster.New(t, cluster.Config{Nodes: 4, Behind: true}))
 	fleet.at = 1
 	state := fleet.listen("state")
 	robot := start(t, 1)
@@ -135,12 +135,12 @@ func TestAReplyToTheFirstBirthArrives(t *testing.T) {
 
 func TestABridgeThatMovesEndsUpOnline(t *testing.T) {
 	t.Parallel()
-	site, broker := start(t, 4), remotes.Mosquitto(t)
-	site.apply(robotBridge, "1h", fmt.Sprintf("url = %q", broker.Addr))
+	location, broker := start(t, 4), remotes.Mosquitto(t)
+	location.apply(robotBridge, "1h", fmt.Sprintf("url = %q", broker.Addr))
 	expectPayloads(t, broker, "online")
 
-	site.Terminate(site.avoidOwner("b"))
-	site.say("report", "moved")
+	location.Terminate(location.avoidOwner("b"))
+	location.say("report", "moved")
 	arrives(t, broker, "report", "moved")
 	arrives(t, broker, "state", "offline")
 	kit.Await(t, "the birth to follow the will", func() bool {

@@ -39,7 +39,7 @@ func awaitPayloads(t *testing.T, list func() []string, want ...string) {
 }
 
 // awaitPosition waits until the cluster has stored a position after all that was published.
-func (s *site) awaitPosition() bridge.Bridge {
+func (s *location) awaitPosition() bridge.Bridge {
 	s.t.Helper()
 	status, err := s.Status(s.at)
 	s.check(err)

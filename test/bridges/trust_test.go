@@ -17,7 +17,7 @@ import (
 const anonymousScope = "[[scope]]\nusers = ['']\nnodes = ['*']\n"
 
 // appoint makes these members the administrators. Anonymous clients may use every node.
-func (s *site) appoint(members ...int) {
+func (s *location) appoint(members ...int) {
 	s.t.Helper()
 	var names []string
 	for _, m := range members {
@@ -26,7 +26,7 @@ func (s *site) appoint(members ...int) {
 	s.AgreeOnTrust("administrators = [" + strings.Join(names, ",") + "]" + s.TrustNodes() + anonymousScope)
 }
 
-func (s *site) awaitOwner(name string, member int) {
+func (s *location) awaitOwner(name string, member int) {
 	s.t.Helper()
 	s.await(name, fmt.Sprint("node ", member, " to run it"), func(b *bridge.Bridge) bool {
 		return b.Owner != nil && *b.Owner == member
@@ -34,7 +34,7 @@ func (s *site) awaitOwner(name string, member int) {
 }
 
 // expectNothingForbidden fails the test if a member has submitted a command that it may not.
-func (s *site) expectNothingForbidden(member int) {
+func (s *location) expectNothingForbidden(member int) {
 	s.t.Helper()
 	for name, n := range s.Metrics(s.at) {
 		ofMember := strings.Contains(name, fmt.Sprintf(`"%d"`, member))
@@ -68,7 +68,7 @@ func TestABridgeFailsOverBetweenAdministrators(t *testing.T) {
 
 func TestABacklogKeepsItsLimitWithoutAnAdministrator(t *testing.T) {
 	t.Parallel()
-	unattended := func(t *testing.T, settings string) (*site, remotes.Server) {
+	unattended := func(t *testing.T, settings string) (*location, remotes.Server) {
 		s, hook := start(t, 1), remotes.Webhook(t)
 		s.apply(hookConfig, hook.Addr, "limit = '4MiB'\n"+settings)
 		s.appoint()
@@ -142,7 +142,7 @@ func TestAReturningAdministratorSendsWhatOthersHaveKept(t *testing.T) {
 func TestARobotWithABridgeNeedsNoName(t *testing.T) {
 	t.Parallel()
 	secret, hash := users.NewSecret()
-	base := siteOf(t, cluster.New(t, cluster.Config{
+	base := locationOf(t, cluster.New(t, cluster.Config{
 		Nodes: 1, Files: map[string]string{"users.toml": users.Record("robot-1", hash)},
 	}))
 	base.AgreeOnTrust("administrators = ['node-0']" + base.TrustNodes() + anonymousScope +

@@ -30,9 +30,9 @@ func TestUsersFromDatabases(t *testing.T) {
 		{
 			databases.MariaDB,
 			`
-			CREATE TABLE devices (name varchar(100), bcrypt varchar(100), site integer);
+			CREATE TABLE devices (name varchar(100), bcrypt varchar(100), plant integer);
 			INSERT INTO devices VALUES ('bob', '$2b$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a', 7)`,
-			"sites/7/in",
+			"plants/7/in",
 		},
 	} {
 		server := test.start(t)

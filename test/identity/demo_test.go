@@ -19,10 +19,10 @@ import (
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
-// newDemo returns a site whose nodes share a configuration directory.
-func newDemo(t *testing.T, nodes int) *site {
+// newDemo returns a testbed whose nodes share a configuration directory.
+func newDemo(t *testing.T, nodes int) *testbed {
 	t.Helper()
-	s := &site{t: t}
+	s := &testbed{t: t}
 	dir := t.TempDir()
 	for range nodes {
 		m := &machine{cluster.NewNode(t, dir, cluster.Program{}), t, dir, kit.FreeAddr(t, "udp")}
@@ -33,7 +33,7 @@ func newDemo(t *testing.T, nodes int) *site {
 }
 
 // makeBook gives a demo a new address book and new keys.
-func (s *site) makeBook() {
+func (s *testbed) makeBook() {
 	s.t.Helper()
 	var addrs []string
 	for _, m := range s.machines {
@@ -44,14 +44,14 @@ func (s *site) makeBook() {
 	kit.Must(s.t, addressbook.Write(s.machines[0].dir, book, keys, true))
 }
 
-func (s *site) startDemo(flags ...string) {
+func (s *testbed) startDemo(flags ...string) {
 	for i, m := range s.machines {
 		m.start(append([]string{"--secret-key-file", m.path(fmt.Sprintf("key_%d.pem", i))}, flags...)...)
 	}
 }
 
 // runDemo starts the nodes, and stops them once they are ready.
-func (s *site) runDemo(flags ...string) {
+func (s *testbed) runDemo(flags ...string) {
 	s.t.Helper()
 	s.startDemo(flags...)
 	for _, m := range s.machines {

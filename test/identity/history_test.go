@@ -56,7 +56,7 @@ func TestNobodyHasTheData(t *testing.T) {
 }
 
 // startElsewhere starts the machines with data directories that are not there.
-func (s *site) startElsewhere() {
+func (s *testbed) startElsewhere() {
 	for _, m := range s.machines {
 		m.start("--data-dir", m.path("elsewhere"))
 	}

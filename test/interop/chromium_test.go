@@ -22,7 +22,7 @@ import (
 //go:embed testdata/browser.html
 var browserPage []byte
 
-// pages are two web sites with the same page, of which the nodes welcome one. The page tells what
+// pages are two websites with the same page, of which the nodes welcome one. The page tells what
 // came of it.
 type pages struct {
 	allowed, other *httptest.Server
@@ -46,8 +46,8 @@ func newPages(t *testing.T) *pages {
 	return p
 }
 
-// A script in a browser publishes to itself through a WebSocket, secure or not; one of another web
-// site is not let in. Chromium is large, so that CI need not have it.
+// A script in a browser publishes to itself through a WebSocket, secure or not; one of another
+// website is not let in. Chromium is large, so that CI need not have it.
 func testChromium(t *testing.T, c *cluster.Cluster, p *pages) {
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {

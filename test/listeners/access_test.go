@@ -22,7 +22,7 @@ const twoPorts = `
 `
 
 func TestRulesFollowTheListener(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.write("users.toml", "[[access]]\naction = 'trust'\nlisteners = ['one']")
 	s.start(twoPorts)
 
@@ -41,7 +41,7 @@ func TestRulesFollowTheListener(t *testing.T) {
 }
 
 func TestFullListenerLeavesTheOthersOpen(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.write("users.toml", "[[access]]\naction = 'trust'\nlisteners = ['one', 'two']")
 	s.start(twoPorts)
 	connect := func(listener string) *visitor { return s.connect(s.addr(listener), nil, client.Options{}) }
@@ -56,7 +56,7 @@ func TestFullListenerLeavesTheOthersOpen(t *testing.T) {
 }
 
 func TestSessionHasTheRightsOfItsPresentListener(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.write("wide", "user ann\ntopic #")
 	s.write("narrow", "user ann\ntopic public")
 	s.start(twoPorts + `
@@ -105,7 +105,7 @@ func TestAddressesAreExact(t *testing.T) {
 		"localhost": {true, true},
 	} {
 		t.Run(address, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			_, port, _ := net.SplitHostPort(kit.FreeAddr(t, "tcp"))
 			s.start("[[listener]]\nname = 'a'\nkind = 'mqtt'\naddress = '" + address + ":" + port + "'")
 

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCertificateIsChosenByNameAndKey(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	kit.Must(t, err)
 	s.issue("first", s.newKey(), "broker.example")
@@ -60,7 +60,7 @@ func TestCertificateIsChosenByNameAndKey(t *testing.T) {
 func TestEachListenerHasItsOwnAuthorities(t *testing.T) {
 	for _, kind := range []string{"mqtts", "wss", "quic"} {
 		t.Run(kind, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			s.issue("broker", s.newKey(), "broker.example")
 			ann := s.issue("ann", s.newKey())
 			s.revoke()
@@ -88,7 +88,7 @@ func TestEachListenerHasItsOwnAuthorities(t *testing.T) {
 }
 
 func TestTableWithoutCertificateShowsTheNodes(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.start("[[listener]]\nname = 'a'\nkind = 'mqtts'\naddress = '127.0.0.1:0'")
 
 	conn, err := tls.Dial("tcp", s.addr("a"), &tls.Config{InsecureSkipVerify: true})

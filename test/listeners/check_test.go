@@ -35,7 +35,7 @@ func TestCheckFindsMistakesAboutListeners(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			s.write("foxmq.toml", c.settings)
 			s.write("users.toml", c.users)
 			o, err := foxmq.Load(s.dir)

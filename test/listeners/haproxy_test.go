@@ -44,7 +44,7 @@ func TestHAProxyPassesOnlyVerifiedNames(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs haproxy, and is left to make test-system")
 	}
-	s := newSite(t)
+	s := newTestbed(t)
 	s.issue("broker", s.newKey(), "broker.example")
 	ann := s.issue("ann", s.newKey())
 	s.write("permissions.toml", ownTopicsOnly)
@@ -68,7 +68,7 @@ func TestHAProxyPassesOnlyVerifiedNames(t *testing.T) {
 	}
 	s.expectUser(s.connect("wss://"+fronts["web"], s.trust(ann), client.Options{}), "ann")
 
-	stranger := &site{T: t, dir: t.TempDir()}
+	stranger := &testbed{T: t, dir: t.TempDir()}
 	stranger.authority = stranger.issue("ca", s.newKey())
 	forged := stranger.issue("ann", s.newKey())
 	for what, v := range map[string]*visitor{
@@ -95,7 +95,7 @@ func TestHAProxyPassesOnlyVerifiedNames(t *testing.T) {
 
 // haproxy starts a proxy that ends TLS in front of each listener, and returns its addresses. It lets
 // invalid certificates pass, so that the node must read its verdict.
-func (s *site) haproxy(listeners ...string) map[string]string {
+func (s *testbed) haproxy(listeners ...string) map[string]string {
 	config := "global\nmaxconn 100\ndefaults\nmode tcp\ntimeout connect 1m\ntimeout client 1m\ntimeout server 1m\n"
 	fronts := map[string]string{}
 	for _, name := range listeners {
@@ -112,7 +112,7 @@ func (s *site) haproxy(listeners ...string) map[string]string {
 }
 
 // admitsOwnHeader reports whether a client logs in by a header that says that it is ann.
-func (s *site) admitsOwnHeader(conn net.Conn, err error) bool {
+func (s *testbed) admitsOwnHeader(conn net.Conn, err error) bool {
 	kit.Must(s, err)
 	defer conn.Close()
 

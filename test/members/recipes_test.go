@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
-// site has the machines that the recipes name: each is a directory and ports on loopback.
-type site struct {
+// testbed has the machines that the recipes name: each is a directory and ports on loopback.
+type testbed struct {
 	t     *testing.T
 	root  string
 	udp   map[string]string
@@ -31,7 +31,7 @@ var commandBlock = regexp.MustCompile("(?s)```sh on=([a-z,]+)([^\n]*)\n(.*?)```"
 
 // follow runs the commands under a heading of a guide. It leaves out those that the reader repeats
 // until the cluster is ready, since the tests wait for more than that.
-func (s *site) follow(page, heading string) {
+func (s *testbed) follow(page, heading string) {
 	s.t.Helper()
 	guide, err := os.ReadFile("../../docs/" + page)
 	_, section, _ := strings.Cut(string(guide), "\n## "+heading+"\n")
@@ -53,7 +53,7 @@ func (s *site) follow(page, heading string) {
 }
 
 // run does what a shell on the machine would do with a command of a guide.
-func (s *site) run(machine, command string) {
+func (s *testbed) run(machine, command string) {
 	s.t.Helper()
 	switch words := strings.Fields(command); {
 	case strings.Contains(command, " >"): // [ssh MACHINE] foxmq … >FILE
@@ -72,7 +72,7 @@ func (s *site) run(machine, command string) {
 	}
 }
 
-func (s *site) copy(from string, files []string, to string) {
+func (s *testbed) copy(from string, files []string, to string) {
 	s.t.Helper()
 	for _, file := range files {
 		data, err := os.ReadFile(filepath.Join(s.root, from, file))
@@ -83,14 +83,14 @@ func (s *site) copy(from string, files []string, to string) {
 	}
 }
 
-func (s *site) write(file string, data []byte) {
+func (s *testbed) write(file string, data []byte) {
 	s.t.Helper()
 	if err := os.WriteFile(filepath.Join(s.root, file), data, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-func (s *site) start(machine, dir string) {
+func (s *testbed) start(machine, dir string) {
 	s.t.Helper()
 	if old := s.nodes[machine]; old != nil {
 		old.WaitEnd()
@@ -101,14 +101,14 @@ func (s *site) start(machine, dir string) {
 }
 
 // addr returns what stands for the address of a machine here.
-func (s *site) addr(named string) string {
+func (s *testbed) addr(named string) string {
 	s.udp[named] = cmp.Or(s.udp[named], kit.FreeAddr(s.t, "udp"))
 	return s.udp[named]
 }
 
 // command runs foxmq on a machine, with the addresses that the machines have here, and returns its
 // standard output.
-func (s *site) command(machine string, args []string) []byte {
+func (s *testbed) command(machine string, args []string) []byte {
 	s.t.Helper()
 	for i := range args {
 		args[i] = regexp.MustCompile(`\w:19793`).ReplaceAllStringFunc(args[i], s.addr)
@@ -135,7 +135,7 @@ func (s *site) command(machine string, args []string) []byte {
 
 // expect waits until the machines, one a letter, are the members of a list, with its book and with
 // what was retained at first.
-func (s *site) expect(list uint64, machines string) {
+func (s *testbed) expect(list uint64, machines string) {
 	s.t.Helper()
 	for _, name := range strings.Split(machines, "") {
 		n := s.nodes[name]
@@ -152,7 +152,7 @@ func (s *site) expect(list uint64, machines string) {
 // connected until that stops.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
-	s := &site{t, t.TempDir(), map[string]string{}, map[string]*cluster.Node{}}
+	s := &testbed{t, t.TempDir(), map[string]string{}, map[string]*cluster.Node{}}
 	if err := os.MkdirAll(filepath.Join(s.root, "a", "foxmq.d"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +206,7 @@ func TestRecipes(t *testing.T) {
 // Founders make their own keys, too.
 func TestFoundingRecipe(t *testing.T) {
 	t.Parallel()
-	s := &site{t, t.TempDir(), map[string]string{}, map[string]*cluster.Node{}}
+	s := &testbed{t, t.TempDir(), map[string]string{}, map[string]*cluster.Node{}}
 	s.follow("deploying.md", "Set up a cluster by hand")
 	for _, n := range s.nodes {
 		n.WaitReady()

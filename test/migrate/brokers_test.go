@@ -23,15 +23,15 @@ func TestMain(m *testing.M) {
 	cluster.Cleanup()
 }
 
-// site is a directory in which brokers run. In its texts, P1 to P4 stand for free ports, and DIR
+// testbed is a directory in which brokers run. In its texts, P1 to P4 stand for free ports, and DIR
 // for the directory.
-type site struct {
+type testbed struct {
 	*testing.T
 	dir  string
 	fill func(string) string
 }
 
-func newSite(t *testing.T) *site {
+func newTestbed(t *testing.T) *testbed {
 	if _, err := os.Stat("/usr/sbin/mosquitto"); testing.Short() || err != nil && os.Getenv("CI") == "" {
 		t.Skip("needs mosquitto, and is left to make test-system")
 	}
@@ -40,16 +40,16 @@ func newSite(t *testing.T) *site {
 	for i, port := range kit.FreePorts(t, 4, "tcp") {
 		names = append(names, "P"+strconv.Itoa(i+1), strconv.Itoa(port))
 	}
-	return &site{t, names[1], strings.NewReplacer(names...).Replace}
+	return &testbed{t, names[1], strings.NewReplacer(names...).Replace}
 }
 
-func (s *site) write(name, text string) {
+func (s *testbed) write(name, text string) {
 	path := filepath.Join(s.dir, name)
 	kit.Must(s, os.MkdirAll(filepath.Dir(path), 0o700))
 	kit.Must(s, os.WriteFile(path, []byte(s.fill(strings.ReplaceAll(text, "\t", ""))), 0o600))
 }
 
-func (s *site) command(line string) *exec.Cmd {
+func (s *testbed) command(line string) *exec.Cmd {
 	words := strings.Fields(s.fill(line))
 	if words[0] == "foxmq" {
 		words[0] = cluster.Binary(s)
@@ -60,7 +60,7 @@ func (s *site) command(line string) *exec.Cmd {
 }
 
 // run runs a command, and checks its exit code and its output.
-func (s *site) run(line string, code int, says ...string) {
+func (s *testbed) run(line string, code int, says ...string) {
 	s.Helper()
 	cmd := s.command(line)
 	out, err := cmd.CombinedOutput()
@@ -74,7 +74,7 @@ func (s *site) run(line string, code int, says ...string) {
 	}
 }
 
-func (s *site) start(line string, ready func() bool) (stop func()) {
+func (s *testbed) start(line string, ready func() bool) (stop func()) {
 	cmd := s.command(line)
 	cmd.Stderr = s.Output()
 	kit.Must(s, cmd.Start())
@@ -86,7 +86,7 @@ func (s *site) start(line string, ready func() bool) (stop func()) {
 
 // mosquitto starts a Mosquitto, and waits for a port. It stays the user that it is, so that it can
 // read the test's files.
-func (s *site) mosquitto(file, text, port string) (stop func()) {
+func (s *testbed) mosquitto(file, text, port string) (stop func()) {
 	s.write(file, text+"\nuser root\n")
 	return s.start("/usr/sbin/mosquitto -c "+file, func() bool {
 		conn, err := net.Dial("tcp", s.fill("127.0.0.1:"+port))
@@ -96,11 +96,11 @@ func (s *site) mosquitto(file, text, port string) (stop func()) {
 
 const admin = " --admin-addr 127.0.0.1:P4"
 
-func (s *site) foxmq(flags string) {
+func (s *testbed) foxmq(flags string) {
 	s.start("foxmq run"+admin+flags, func() bool { return s.command("foxmq health"+admin).Run() == nil })
 }
 
-func (s *site) connect(url string, trust *tls.Config, o client.Options) (*client.Client, error) {
+func (s *testbed) connect(url string, trust *tls.Config, o client.Options) (*client.Client, error) {
 	e, err := endpoint.Parse(s.fill(url))
 	kit.Must(s, err)
 	e.TLS, o.Username, o.KeepAlive = trust, e.URL.User.Username(), 60

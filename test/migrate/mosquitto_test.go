@@ -171,7 +171,7 @@ var configurations = map[string]struct {
 func TestSameRights(t *testing.T) {
 	for name, c := range configurations {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			trust := s.credentials()
 			for name, text := range c.more {
 				s.write(name, text)
@@ -197,7 +197,7 @@ func TestSameRights(t *testing.T) {
 }
 
 // credentials writes the files that the configurations name, and returns the clients' side of TLS.
-func (s *site) credentials() *tls.Config {
+func (s *testbed) credentials() *tls.Config {
 	s.write("acl", acl)
 	s.run("mosquitto_passwd -c -b passwd ann secret", 0)
 	s.run("mosquitto_passwd -c -b other ann other", 0)
@@ -221,7 +221,7 @@ func (s *site) credentials() *tls.Config {
 	return trust
 }
 
-func (s *site) allows(attempt string, trust *tls.Config) bool {
+func (s *testbed) allows(attempt string, trust *tls.Config) bool {
 	words := strings.Fields(strings.Replace(attempt, "HOST", "127.0.0.1", 1))
 	ctx := kit.Context(s)
 	got := make(chan string, 2)
@@ -255,8 +255,8 @@ func TestSameBridge(t *testing.T) {
 		remote_username ann
 		remote_password secret
 		remote_clientid edge
-		topic +/temp out 1 rooms/ site/7/
-		topic # in 1 orders/ site/7/orders/
+		topic +/temp out 1 rooms/ testbed/7/
+		topic # in 1 orders/ testbed/7/orders/
 		topic "" in 2 clock world/time
 		topic chat/# both 0 "" "" # both ways
 		topic bare out "" ""
@@ -266,7 +266,7 @@ func TestSameBridge(t *testing.T) {
 		topic plain`
 	for _, broker := range []string{"Mosquitto", "FoxMQ"} {
 		t.Run(broker, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			s.credentials()
 			s.mosquitto("cloud.conf", "password_file passwd\nlistener P2 127.0.0.1"+serverTLS+"listener P3 127.0.0.1",
 				"P3")
@@ -295,8 +295,8 @@ func TestSameBridge(t *testing.T) {
 				kit.Subscribe(t, clients[side], "#", 1)
 			}
 			crossing := map[string]string{
-				"edge rooms/a/temp": "site/7/a/temp", "edge plain": "plain", "edge chat/a": "chat/a",
-				"cloud chat/b": "chat/b", "cloud site/7/orders/a/b": "orders/a/b", "cloud world/time": "clock",
+				"edge rooms/a/temp": "testbed/7/a/temp", "edge plain": "plain", "edge chat/a": "chat/a",
+				"cloud chat/b": "chat/b", "cloud testbed/7/orders/a/b": "orders/a/b", "cloud world/time": "clock",
 				"edge bare": "bare", "edge local/odd": "odd", "edge first": "renamed/first",
 			}
 			for from := range crossing {
@@ -322,7 +322,7 @@ func TestIntermediatesOfCAFileAreSent(t *testing.T) {
 	// Certbot's files have these names, and a fullchain.pem beside them.
 	for _, cert := range []string{"cert.pem", "broker.pem"} {
 		t.Run(cert, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			const issue = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes " +
 				"-addext subjectAltName=IP:127.0.0.1 "
 			s.run(issue+"-subj /CN=root -keyout root.key -out root.pem", 0)
@@ -349,7 +349,7 @@ func TestIntermediatesOfCAFileAreSent(t *testing.T) {
 func TestACLFileDoesNotBindUnlistedCertificates(t *testing.T) {
 	for unlisted, admitted := range map[string]bool{"allow": true, "refuse": false} {
 		t.Run(unlisted, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			trust := s.credentials()
 			s.write("m.conf", "acl_file acl\nlistener P1 127.0.0.1"+mutualTLS)
 			s.run("foxmq import mosquitto m.conf", 0)
@@ -367,7 +367,7 @@ func TestACLFileDoesNotBindUnlistedCertificates(t *testing.T) {
 }
 
 func TestNothingIsOverwritten(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.write("m.conf", "")
 	s.write("foxmq.d/users.toml", "# mine")
 	s.run("foxmq import mosquitto m.conf", 1, "users.toml: file already exists", "new directory")
@@ -375,7 +375,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 }
 
 func TestInflightLimitHoldsBackDeliveries(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.write("m.conf", "listener P1 127.0.0.1\nallow_anonymous true\nmax_inflight_messages 2")
 	s.run("foxmq import mosquitto m.conf", 0)
 	s.foxmq("")
@@ -394,7 +394,7 @@ func TestInflightLimitHoldsBackDeliveries(t *testing.T) {
 }
 
 func TestSocketAloneWithLimitOnWills(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.write("m.conf", "listener 0 s\nallow_anonymous true\nmessage_size_limit 3")
 	s.run("foxmq import mosquitto m.conf", 0)
 	s.run("grep mqtt-addr foxmq.d/foxmq.toml", 0, "'off'")

@@ -20,7 +20,7 @@ func TestWaitingCopyIsInterrupted(t *testing.T) {
 		"source": "127.0.0.1:P2 --server 127.0.0.1:P1", "target": "127.0.0.1:P1 --server 127.0.0.1:P2",
 	} {
 		t.Run(side, func(t *testing.T) {
-			s := newSite(t)
+			s := newTestbed(t)
 			s.mosquitto("m.conf", "listener P1 127.0.0.1\nallow_anonymous true", "P1")
 			s.run("mosquitto_pub -h 127.0.0.1 -p P1 -r -q 1 -t a -m x", 0)
 			silent, err := net.Listen("tcp", s.fill("127.0.0.1:P2"))
@@ -49,7 +49,7 @@ func TestWaitingCopyIsInterrupted(t *testing.T) {
 }
 
 func TestRetainedAreCopied(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.credentials()
 	s.mosquitto("m.conf", "listener P1 127.0.0.1\npassword_file passwd", "P1")
 	s.foxmq(" --allow-anonymous-login --max-packet-size 2KiB -L 127.0.0.1:P2")

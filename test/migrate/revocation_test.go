@@ -43,7 +43,7 @@ func critical(id int, der string) []pkix.Extension {
 }
 
 func TestSameRevocationLists(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	trust := s.credentials()
 	certificates := s.writeLists()
 	url := "mqtts://127.0.0.1:P1"
@@ -105,7 +105,7 @@ func TestSameRevocationLists(t *testing.T) {
 
 // writeLists writes the files for listedAuthorities, and returns their clients' certificates. All
 // have one key, so that a list must not count for an authority just because its signature fits.
-func (s *site) writeLists() (clients []tls.Certificate) {
+func (s *testbed) writeLists() (clients []tls.Certificate) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	kit.Must(s, err)
 	now := time.Now()

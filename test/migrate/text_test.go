@@ -20,7 +20,7 @@ func TestUnsafeTextCanBeFoundAndDeleted(t *testing.T) {
 		node = admin + " --admin-token-file foxmq.d/admin-token"
 		sub  = "mosquitto_sub -h 127.0.0.1 -p P1 -V 5 -v -C 1 -W 60 -i z "
 	)
-	s := newSite(t)
+	s := newTestbed(t)
 	s.write("m.conf", openListener)
 	s.run("foxmq import mosquitto m.conf", 0)
 	s.run("rm foxmq.d/permissions.toml", 0) // or presence would need a rule
@@ -65,7 +65,7 @@ func TestUnsafeTextCanBeFoundAndDeleted(t *testing.T) {
 }
 
 func TestOurCommandsStillLearnOfDenials(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.write("acl", acl)
 	s.write("m.conf", openListener+"\nacl_file acl")
 	s.run("foxmq import mosquitto m.conf", 0)

@@ -60,7 +60,7 @@ func Cases() []Case {
 			{Links: "equal, rare", Layout: Equal, Delay: 10 * ms, Jitter: 0.1, Gap: rare},
 			{Links: "jitter", Layout: Equal, Delay: 10 * ms, Jitter: 1.6, Gap: moderate},
 			{Links: "US/EU", Layout: Atlantic, Delay: 42 * ms, Jitter: 0.1, Gap: moderate},
-			{Links: "two sites", Layout: TwoSites, Delay: 42 * ms, Jitter: 0.1, Gap: moderate},
+			{Links: "two locations", Layout: TwoLocations, Delay: 42 * ms, Jitter: 0.1, Gap: moderate},
 			{Links: "seven regions", Layout: Global, Delay: world, Jitter: 0.1, Gap: moderate},
 		} {
 			for _, c.Down = range []int{0, faults(n)} {

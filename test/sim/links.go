@@ -6,20 +6,20 @@ import "github.com/foxmq/foxmq/internal/consensus/event"
 // Delays are scaled so that their mean over all pairs of members is the scenario's Delay.
 type Layout int
 
-// Layouts. Members are assigned to the sites in rotation.
+// Layouts. Members are assigned to the locations in rotation.
 const (
-	Equal    Layout = iota // everyone is equally far from everyone
-	TwoSites               // one site on each side of an ocean
-	Atlantic               // two regions on each side of the Atlantic
-	Global                 // seven regions, all over the world
-	Remote                 // all are in one rack except the last member, which is 500 times as far away
+	Equal        Layout = iota // everyone is equally far from everyone
+	TwoLocations               // one location on each side of an ocean
+	Atlantic                   // two regions on each side of the Atlantic
+	Global                     // seven regions, all over the world
+	Remote                     // all are in one rack except the last member, which is 500 times as far away
 )
 
-// sites has the one-way delays between the sites of each layout. The diagonal is the delay within a
-// site. For regions, the values are half the typical round trip of public clouds, in ms.
-var sites = map[Layout][][]float64{
-	Equal:    {{1}},
-	TwoSites: {{1, 60}, {60, 1}},
+// locations has the one-way delays between the locations of each layout. The diagonal is the delay within a
+// location. For regions, the values are half the typical round trip of public clouds, in ms.
+var locations = map[Layout][][]float64{
+	Equal:        {{1}},
+	TwoLocations: {{1, 60}, {60, 1}},
 	Atlantic: {
 		// Virginia, Ireland, Oregon, Frankfurt
 		{1, 38, 32, 45},
@@ -40,11 +40,11 @@ var sites = map[Layout][][]float64{
 	Remote: {{1, 500}, {500, 1}},
 }
 
-func (l Layout) site(member, members int) int {
+func (l Layout) location(member, members int) int {
 	if l == Remote {
-		return (member + 1) / members // only the last member is at site 1
+		return (member + 1) / members // only the last member is at location 1
 	}
-	return member % len(sites[l])
+	return member % len(locations[l])
 }
 
 // link is one direction between two members.
@@ -75,7 +75,9 @@ func (l *link) extraDelay(now int64) int64 {
 func newLinks(sc *Scenario) [][]link {
 	n := sc.Members
 	links := make([][]link, n)
-	delay := func(i, j int) float64 { return sites[sc.Layout][sc.Layout.site(i, n)][sc.Layout.site(j, n)] }
+	delay := func(i, j int) float64 {
+		return locations[sc.Layout][sc.Layout.location(i, n)][sc.Layout.location(j, n)]
+	}
 	sum := 0.0
 	for i := range n {
 		links[i] = make([]link, n)

@@ -31,7 +31,7 @@ type Network struct {
 var networkKinds = []kind{
 	{"equal", 1, func(s *Scenario, r *rand.Rand) { s.size(r) }},
 	{"jitter", 1, func(s *Scenario, r *rand.Rand) { s.size(r); s.Jitter = 1.6 }},
-	{"us-eu", 1, func(s *Scenario, r *rand.Rand) { s.size(r); s.stretch(pick(r, TwoSites, Atlantic), 42e6) }},
+	{"us-eu", 1, func(s *Scenario, r *rand.Rand) { s.size(r); s.stretch(pick(r, TwoLocations, Atlantic), 42e6) }},
 	{"seven regions", 1, func(s *Scenario, r *rand.Rand) { s.size(r); s.stretch(Global, 70e6) }},
 	{"lossy", 1, lossy},
 	{"reorder", 1, func(s *Scenario, r *rand.Rand) { s.size(r); s.Held = pick(r, 0.01, 0.1, 0.5) }},
@@ -108,7 +108,7 @@ func stormy(s *Scenario, r *rand.Rand) {
 	s.Gap = 20e6
 }
 
-// randomNetwork chooses among equal links, jitter, two sites far apart, and a LAN.
+// randomNetwork chooses among equal links, jitter, two locations far apart, and a LAN.
 func (n *Network) randomNetwork(r *rand.Rand) {
 	n.Delay, n.Jitter = 10e6, 0.02
 	switch r.IntN(4) {
@@ -116,7 +116,7 @@ func (n *Network) randomNetwork(r *rand.Rand) {
 	case 1:
 		n.Jitter = 1
 	case 2:
-		n.Layout = TwoSites
+		n.Layout = TwoLocations
 		n.Delay = 32e6
 		n.Jitter = 0.1
 	case 3:

@@ -38,7 +38,7 @@ func TestNetworks(t *testing.T) {
 }
 
 var (
-	near  = link{Delay: 250 * time.Microsecond} // as within a data centre
+	near  = link{Delay: 250 * time.Microsecond} // as within a data center
 	radio = link{Delay: 3 * time.Millisecond, Jitter: 3 * time.Millisecond, Loss: 0.01}
 
 	// apart is too far for round robin, so nodes that share processors order as those on separate

@@ -59,7 +59,7 @@ def disconnect_packet(code: int, user: Pairs, **others: object) -> bytes:
 
 
 def without_origin(headers: dict[str, str]) -> dict[str, str]:
-    """Remove the origin that Paho makes up. A node with --websockets-origins would take it for an unlisted site."""
+    """Remove the origin that Paho makes up. A node with --websockets-origins would take it for an unlisted one."""
     return {name: value for name, value in headers.items() if name.lower() != "origin"}
 
 

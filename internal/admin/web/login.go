@@ -18,7 +18,7 @@ import (
 
 const maxLogin = 8 << 10 // bytes of the form
 
-// ownPage matches the URLs of this site's pages. It must never match another site.
+// ownPage matches the URLs of this node's pages. It must never match another website.
 var ownPage = regexp.MustCompile(`^/[a-z]+(\?[\w%&=+.~/-]*)?$`)
 
 const maxQuery = 1000 // bytes

@@ -42,7 +42,7 @@ type site struct {
 	sessions *Sessions
 }
 
-// New returns the pages. The admin listener refuses other sites' requests before they come here.
+// New returns the pages. The admin listener refuses other websites' requests before they come here.
 func New(api API, sessions *Sessions) http.Handler {
 	s := &site{api, sessions}
 	mux := http.NewServeMux()

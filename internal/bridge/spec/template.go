@@ -14,7 +14,7 @@ import (
 type Fields struct{ Topic, Client, Name, Key string }
 
 // template is the parsed value of a rule's key `to`: text with placeholders in braces, such
-// as "site/{topic}".
+// as "graz/{topic}".
 type template []part
 
 // part is some text and the placeholder that follows it.

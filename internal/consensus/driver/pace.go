@@ -115,7 +115,7 @@ const (
 //
 // If the pending election already takes long, the event waits for the witnesses of all members, so
 // that all voters count the votes of the same witnesses (their electors). Otherwise each voter
-// would count the quorum nearest to it, and the votes of two distant sites could disagree for ever.
+// would count the quorum nearest to it, and the votes of distant locations could disagree for ever.
 // Only members that took part in the latest rounds are waited for.
 func (d *Driver) linger(p consensus.Preview) bool {
 	c := &d.creator

@@ -39,9 +39,9 @@ const maxHeaderBytes = 16 << 10
 
 // Config configures a Listener. Zero fields stand for their defaults.
 type Config struct {
-	// Origins has the web sites, such as "https://example.org", whose scripts may connect; an empty
-	// list allows all sites. A client that sends no origin is admitted. One that equals the request's
-	// Host is not, since a site can point its own name at the node.
+	// Origins has the websites, such as "https://example.org", whose scripts may connect; an empty
+	// list allows all. A client that sends no origin is admitted. One that equals the request's
+	// Host is not, since a website can point its own name at the node.
 	Origins []string
 	// TrustedProxies has the networks whose X-Forwarded-For is trusted; by default none.
 	TrustedProxies []netip.Prefix

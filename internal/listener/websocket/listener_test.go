@@ -157,7 +157,7 @@ func TestOrigins(t *testing.T) {
 		{some, "", true},
 		{some, "https://example.org:8080", false},
 		{some, "http://example.org", false},
-		{some, "http://" + some.Addr().String(), false}, // as Paho sends it, or a site that rebinds its name
+		{some, "http://" + some.Addr().String(), false}, // as Paho sends it, or a website that rebinds its name
 		{some, "https://example.org:443", true},
 		{some, "https://example.org:80", false},
 		{some, "https://example.org:4430", false},

@@ -23,22 +23,22 @@ func (n *node) askWith(ctx context.Context, ask func(context.Context, int, *Requ
 }
 
 // ask gets a member's page. Stopped members do not answer.
-func (s *site) ask(ctx context.Context, member int, r *Request) (Page, error) {
+func (s *testbed) ask(ctx context.Context, member int, r *Request) (Page, error) {
 	if s.nodes[member].Users == nil {
 		return Page{}, errors.New("no link")
 	}
 	return s.nodes[member].Page(ctx, r)
 }
 
-func (s *site) firstPage(n *node) Page {
+func (s *testbed) firstPage(n *node) Page {
 	page, err := n.Page(s.t.Context(), &Request{})
 	s.must(err)
 	return page
 }
 
-// newOldSite returns a site below level.Marks that has removed door. Node 0 has just started without data.
-func newOldSite(t *testing.T) *site {
-	s := newSite(t)
+// newOldTestbed returns a testbed below level.Marks that has removed door. Node 0 has just started without data.
+func newOldTestbed(t *testing.T) *testbed {
+	s := newTestbed(t)
 	s.oldLevel = true
 	s.add("door", "ab")
 	s.retire("door")
@@ -49,7 +49,7 @@ func newOldSite(t *testing.T) *site {
 
 // Release 0.6.0 believes a mark only if enough members send the same bytes.
 func TestAPageHasTheBytesOfTheLastRelease(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	const entry = `{"rules":[{"publish":true,"filter":"a"}],"open":true}`
 	const mark = `{"publish-rate":7,"entry":` + entry + `,"removed":true,"forgets":1`
 	n := s.nodes[0]
@@ -67,7 +67,7 @@ func TestAPageHasTheBytesOfTheLastRelease(t *testing.T) {
 func TestANodeWithoutMarksAsksTheMembersForAllPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 1000
-		s := newSite(t)
+		s := newTestbed(t)
 		s.oldLevel = true
 		for i := range count {
 			s.accounts.rates[fmt.Sprint("door", i)] = 5
@@ -94,7 +94,7 @@ func TestALiarsAnswerOnlyNarrows(t *testing.T) {
 	const open = `{"publish-rate":-1,"entry":{"open":true},"forgets":9}`
 	for lie, want := range map[string]string{open: "ab", `{"entry":{}}`: "", `7`: ""} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newOldSite(t)
+			s := newOldTestbed(t)
 			ask := func(ctx context.Context, member int, r *Request) (Page, error) {
 				if member == 3 {
 					return Page{Users: map[string]json.RawMessage{"door": []byte(lie)}, Last: r.After + "x"}, nil
@@ -112,7 +112,7 @@ func TestALiarsAnswerOnlyNarrows(t *testing.T) {
 
 func TestLoginsGoOnWithoutSilentMembersAndGetTheirAnswersLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOldSite(t)
+		s := newOldTestbed(t)
 		n := s.nodes[0]
 		back := time.Now().Add(time.Hour)
 		n.Ask = func(ctx context.Context, member int, r *Request) (Page, error) {
@@ -147,7 +147,7 @@ func TestLoginsGoOnWithoutSilentMembersAndGetTheirAnswersLater(t *testing.T) {
 }
 
 func TestUsersThatWereRemovedAtAnOlderLevelGetTheirMarksAtTheRise(t *testing.T) {
-	s := newOldSite(t)
+	s := newOldTestbed(t)
 	s.oldLevel = false
 	for _, n := range s.nodes {
 		n.Wake()
@@ -157,7 +157,7 @@ func TestUsersThatWereRemovedAtAnOlderLevelGetTheirMarksAtTheRise(t *testing.T) 
 }
 
 func TestANodeThatRestartsBeforeTheAnswersWaitsAgain(t *testing.T) {
-	s := newOldSite(t)
+	s := newOldTestbed(t)
 	s.add("other", "a")
 	s.start(s.nodes[0])
 	if !s.firstPage(s.nodes[0]).Wiped {
@@ -180,7 +180,7 @@ func TestANodeThatRestartsBeforeTheAnswersWaitsAgain(t *testing.T) {
 
 func TestASlowMemberDelaysNoOtherAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOldSite(t)
+		s := newOldTestbed(t)
 		linked := time.Now().Add(time.Second)
 		ask := func(ctx context.Context, member int, r *Request) (Page, error) {
 			if member == 3 {
@@ -201,7 +201,7 @@ func TestASlowMemberDelaysNoOtherAnswer(t *testing.T) {
 }
 
 func TestOneMemberThatIsNoAdministratorIsNotBelieved(t *testing.T) {
-	s := newOldSite(t)
+	s := newOldTestbed(t)
 	s.demoted = map[int]bool{0: true, 1: true, 2: true, 3: true}
 	s.oldLevel = false
 	s.nodes[3].learn(map[string]*mark{"stranger": {Entry: &users.Rules{}}})
@@ -214,7 +214,7 @@ func TestOneMemberThatIsNoAdministratorIsNotBelieved(t *testing.T) {
 
 func TestALiarThatAnswersSecondLiftsNoCeiling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOldSite(t)
+		s := newOldTestbed(t)
 		s.demoted = map[int]bool{1: true, 2: true, 3: true}
 		s.nodes[0].askWith(t.Context(), func(ctx context.Context, member int, r *Request) (Page, error) {
 			switch member {
@@ -236,7 +236,7 @@ func TestALiarThatAnswersFirstLiftsNoCeiling(t *testing.T) {
 		{`{}`, `{"entry":{"open":true}}`},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newOldSite(t)
+			s := newOldTestbed(t)
 			s.demoted = map[int]bool{3: true}
 			n := s.nodes[0]
 			n.askWith(t.Context(), func(_ context.Context, member int, _ *Request) (Page, error) {
@@ -257,7 +257,7 @@ func TestALiarThatAnswersFirstLiftsNoCeiling(t *testing.T) {
 
 func TestANodeThatStopsBeforeTheAnswersWaitsAgainAlsoInANewDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOldSite(t)
+		s := newOldTestbed(t)
 		s.add("other", "a")
 		n := s.nodes[0]
 		n.Ask = func(ctx context.Context, _ int, _ *Request) (Page, error) {
@@ -289,7 +289,7 @@ func TestANodeThatStopsBeforeTheAnswersWaitsAgainAlsoInANewDirectory(t *testing.
 func TestALateForgetCancelsOnlyTheAnswersFromBeforeIt(t *testing.T) {
 	for _, delay := range []time.Duration{time.Second, time.Minute} { // between the answers, and after them
 		synctest.Test(t, func(t *testing.T) {
-			s := newOldSite(t)
+			s := newOldTestbed(t)
 			n := s.nodes[0]
 			n.Ask = func(_ context.Context, member int, _ *Request) (Page, error) {
 				if member == 3 {
@@ -316,7 +316,7 @@ func TestAnswersThatDifferAreReportedUntilTheEntryIsPutBack(t *testing.T) {
 	const none, closed, open = `{}`, `{"entry":{}}`, `{"entry":{"open":true}}`
 	for _, answers := range [][]string{{none, closed, closed}, {open, closed, none}} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newOldSite(t)
+			s := newOldTestbed(t)
 			n := s.nodes[0]
 			n.askWith(t.Context(), func(_ context.Context, member int, _ *Request) (Page, error) {
 				time.Sleep(time.Duration(member) * time.Second)

@@ -28,9 +28,9 @@ type memory struct {
 	removed bool
 }
 
-// play makes random changes to a site.
+// play makes random changes to a testbed.
 type play struct {
-	*site
+	*testbed
 	*rand.Rand
 	liar *node // may be nil
 
@@ -46,7 +46,7 @@ func pick[T any](p *play, from ...T) T { return from[p.IntN(len(from))] }
 func TestRandomEditsGiveNoRemovedUserARight(t *testing.T) {
 	for seed := range uint64(*plays) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			p := &play{site: newSite(t), Rand: rand.New(rand.NewPCG(seed, 0))}
+			p := &play{testbed: newTestbed(t), Rand: rand.New(rand.NewPCG(seed, 0))}
 			p.seen = map[*node]map[string]memory{}
 			p.ordered = map[*node]map[string]memory{}
 			if seed%2 == 1 {

@@ -16,7 +16,7 @@ import (
 
 func TestItDoesNotMatterWhichFileChangesFirst(t *testing.T) {
 	for _, usersFirst := range []bool{false, true} {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.add("door", "a")
 		delete(s.accounts.rates, "door")
 		delete(s.entries, "door")
@@ -34,7 +34,7 @@ func TestItDoesNotMatterWhichFileChangesFirst(t *testing.T) {
 }
 
 func TestAUserWithoutAnEntryKeepsTheRulesOfAllOthersAndItsLimits(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.accounts.rates["door"] = 7
 	s.deploy()
 	s.retire("door")
@@ -50,7 +50,7 @@ func TestAUserWithoutAnEntryKeepsTheRulesOfAllOthersAndItsLimits(t *testing.T) {
 }
 
 // missAChange lets a node miss that door's entry changes from ab to bc before its removal.
-func (s *site) missAChange(n *node, wiped bool) {
+func (s *testbed) missAChange(n *node, wiped bool) {
 	s.add("door", "ab")
 	s.stop(n)
 	if wiped {
@@ -65,7 +65,7 @@ func (s *site) missAChange(n *node, wiped bool) {
 }
 
 func TestLastEntriesThatDifferAllApplyUntilAnEntryReplacesThem(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.missAChange(s.nodes[3], false)
 	s.expect("door", "b")
 	if got := s.nodes[follower].Report().Differing; !slices.Equal(got, []string{"door"}) {
@@ -83,14 +83,14 @@ func TestLastEntriesThatDifferAllApplyUntilAnEntryReplacesThem(t *testing.T) {
 
 func TestAFollowerOrWipedMemberThatMissedAChangeLocksNobodyOut(t *testing.T) {
 	for _, index := range []int{follower, 3} {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.missAChange(s.nodes[index], index != follower)
 		s.expect("door", "bc")
 	}
 }
 
 func TestNodesMayHaveDifferentFilesOnPurpose(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.accounts.rates["door"] = 0
 	s.entries["door"] = "ab"
 	s.copyUsers(s.nodes[:members]...)
@@ -111,7 +111,7 @@ func TestNodesMayHaveDifferentFilesOnPurpose(t *testing.T) {
 }
 
 func TestAUserIsRememberedIfAllDisksAreLostBeforeItsRemoval(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.add("door", "a")
 	s.wipe(s.nodes...)
 	s.retire("door")
@@ -121,7 +121,7 @@ func TestAUserIsRememberedIfAllDisksAreLostBeforeItsRemoval(t *testing.T) {
 }
 
 func TestAForgottenUserStaysForgottenWithoutItsTable(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	for range 2 { // the first table must not cover the second removal
 		s.add("door", "a")
 		s.retire("door")
@@ -141,7 +141,7 @@ func TestAForgottenUserStaysForgottenWithoutItsTable(t *testing.T) {
 }
 
 func TestMarksReachAnOpenLogin(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	ceilings := s.nodes[follower].Live("door")
 	if got := allowed("door", ceilings()); got != halls {
 		t.Fatalf("an unknown name may use %q", got)
@@ -161,7 +161,7 @@ func TestMarksReachAnOpenLogin(t *testing.T) {
 
 func TestAnAdministratorDropsTheMarksOfALiarThatHasGone(t *testing.T) {
 	for _, replaced := range []bool{false, true} {
-		s := newSite(t)
+		s := newTestbed(t)
 		s.add("door", "a")
 		s.retire("door")
 		s.wipe(s.nodes[3])
@@ -190,7 +190,7 @@ func TestAnAdministratorDropsTheMarksOfALiarThatHasGone(t *testing.T) {
 }
 
 func TestTheMarksOfAFormerMemberApplyUntilTheUserIsAddedAgain(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.accounts.rates["door"] = 0
 	s.entries["door"] = "a"
 	s.copyUsers(s.nodes[3])
@@ -217,7 +217,7 @@ func TestTheMarksOfAFormerMemberApplyUntilTheUserIsAddedAgain(t *testing.T) {
 
 func TestMarksAreSubmittedInBatchesAndOnlyOnce(t *testing.T) {
 	const count = 500
-	s := newSite(t)
+	s := newTestbed(t)
 	for i := range count {
 		s.accounts.rates[fmt.Sprint("door", i)] = 0
 	}
@@ -229,7 +229,7 @@ func TestMarksAreSubmittedInBatchesAndOnlyOnce(t *testing.T) {
 }
 
 func TestAMemberReportsThatTheStateHasNoRoom(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.Full = true
 	s.add("door", "a")
 	s.retire("door")
@@ -266,7 +266,7 @@ func TestARestoreAddsOnlyUnknownUsersToTheFile(t *testing.T) {
 }
 
 func TestAnAdministratorSpeaksForMembersThatAreNoneAnyMore(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.add("door", "a")
 	s.retire("door")
 
@@ -281,7 +281,7 @@ func TestAnAdministratorSpeaksForMembersThatAreNoneAnyMore(t *testing.T) {
 }
 
 func TestAMemberWhoseRoomIsFullCanStillMarkARemoval(t *testing.T) {
-	s := newSite(t)
+	s := newTestbed(t)
 	s.add("door", "a")
 	s.bound = 1
 	s.retire("door")
@@ -293,7 +293,7 @@ func TestAMemberWhoseRoomIsFullCanStillMarkARemoval(t *testing.T) {
 
 func TestARemovalIsReportedWhileAnOrderWaitsForAQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t)
+		s := newTestbed(t)
 		n := s.nodes[0]
 		n.Ask = func(context.Context, int, *Request) (Page, error) { return Page{}, errors.New("no answer") }
 		n.config.Order = func(ctx context.Context, _ command.Command) ([]effect.Outcome, error) {

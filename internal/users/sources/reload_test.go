@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// site is a directory with foxmq.toml and files of Mosquitto, which are watched.
-type site struct {
+// testbed is a directory with foxmq.toml and files of Mosquitto, which are watched.
+type testbed struct {
 	*Sources
 	t       *testing.T
 	dir     string
@@ -29,10 +29,10 @@ type site struct {
 }
 
 // watch runs test while the sources of a file are watched, in a bubble with its own time.
-func watch(t *testing.T, settings string, test func(s *site)) {
+func watch(t *testing.T, settings string, test func(s *testbed)) {
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zapcore.WarnLevel)
-		s := &site{t: t, dir: t.TempDir(), logs: logs}
+		s := &testbed{t: t, dir: t.TempDir(), logs: logs}
 		s.write("passwords", secretOfAlice)
 		s.write("acl", "user alice\ntopic a\n")
 		s.write("foxmq.toml", settings)
@@ -58,7 +58,7 @@ func watch(t *testing.T, settings string, test func(s *site)) {
 
 // write writes a file, with the directory for DIR. Its time is the bubble's, since real time
 // hardly passes.
-func (s *site) write(name, text string) {
+func (s *testbed) write(name, text string) {
 	s.t.Helper()
 	path := filepath.Join(s.dir, name)
 	err := os.WriteFile(path, []byte(strings.ReplaceAll(text, "DIR", s.dir)), 0o600)
@@ -71,7 +71,7 @@ func (s *site) write(name, text string) {
 }
 
 // look lets the files be looked at, and returns what was logged, and how many changes were told.
-func (s *site) look() (log string, changes int) {
+func (s *testbed) look() (log string, changes int) {
 	synctest.Sleep(2 * files.PollInterval)
 	for _, e := range s.logs.TakeAll() {
 		log += e.Message
@@ -85,7 +85,7 @@ func (s *site) look() (log string, changes int) {
 	return strings.ReplaceAll(log, s.dir, "DIR"), changes
 }
 
-func (s *site) login() *Account {
+func (s *testbed) login() *Account {
 	s.t.Helper()
 	l := alice("secret")
 	l.Verify = s.users.Verify
@@ -102,7 +102,7 @@ const (
 )
 
 func TestSourcesAreReadAgain(t *testing.T) {
-	watch(t, "max-inflight = 9\n"+fromMosquitto, func(s *site) {
+	watch(t, "max-inflight = 9\n"+fromMosquitto, func(s *testbed) {
 		s.write("secret", strings.Repeat("x", 32))
 		s.login()
 		for _, step := range []struct {
@@ -156,7 +156,7 @@ func TestSourcesAreReadAgain(t *testing.T) {
 // A file that a source has read, such as its secret, is looked at when foxmq.toml changes, and
 // on Reload.
 func TestReloadReadsSecretsAgain(t *testing.T) {
-	watch(t, "", func(s *site) {
+	watch(t, "", func(s *testbed) {
 		s.write("secret", strings.Repeat("x", 32))
 		s.write("foxmq.toml", fromTokens)
 		s.look()
@@ -174,7 +174,7 @@ func TestReloadReadsSecretsAgain(t *testing.T) {
 }
 
 func TestAccountsHaveTheRightsOfToday(t *testing.T) {
-	watch(t, fromMosquitto, func(s *site) {
+	watch(t, fromMosquitto, func(s *testbed) {
 		alice := s.login()
 		for _, step := range []struct {
 			file, text   string

@@ -7,7 +7,7 @@ echo '192.0.2.2 mqtt.example.org' >>/etc/hosts
 reach() {
   local h
   for h in "$@"; do
-    eventually mosquitto_sub -h "$h" -p 8883 --cafile site/ca.crt -u alice -P secret -C 1 -W 10 -t site/hello
+    eventually mosquitto_sub -h "$h" -p 8883 --cafile site/ca.crt -u alice -P secret -C 1 -W 10 -t demo/hello
   done
 
   /usr/bin/python3 -c 'import paho' || return 0
@@ -17,7 +17,7 @@ from paho.mqtt import subscribe
 
 for host in sys.argv[1:]:
     login = {"username": "alice", "password": "secret"}
-    message = subscribe.simple("site/hello", hostname=host, port=8883, auth=login, tls={"ca_certs": "site/ca.crt"})
+    message = subscribe.simple("demo/hello", hostname=host, port=8883, auth=login, tls={"ca_certs": "site/ca.crt"})
     assert message.payload == b"it works", host
 END
 }
@@ -30,7 +30,7 @@ serves_its_file() {
 open_port() { sed -i "s/^mqtt-addr = .*/$(cat foxmq.d/foxmq.toml)/" site/common/foxmq.toml; }
 
 close_port() {
-  mosquitto_sub -h d -p 1884 -u alice -P secret -C 1 -W 10 -t site/hello
+  mosquitto_sub -h d -p 1884 -u alice -P secret -C 1 -W 10 -t demo/hello
   sed -i 's/^mqtt-addr = .*/mqtt-addr = "off"/' site/common/foxmq.toml
 }
 
@@ -44,10 +44,10 @@ store_alone() {
 
 # begin_again checks that the cluster has forgotten its user, and repeats the page's first steps.
 begin_again() {
-  refused 'refused' foxmq pub -u alice -P secret -q 1 site/hello forgotten
+  refused 'refused' foxmq pub -u alice -P secret -q 1 demo/hello forgotten
   foxmq user add --cluster alice secret
-  foxmq user permit --cluster alice 'all site/#'
-  foxmq pub -u alice -P secret -q 1 -r site/hello 'it works'
+  foxmq user permit --cluster alice 'all demo/#'
+  foxmq pub -u alice -P secret -q 1 -r demo/hello 'it works'
 }
 
 new_directory() { cd "$(mktemp -d)" || return; }
@@ -70,8 +70,8 @@ try_site() {
   test ! -e site/hosts/a/key_0.pem
 
   echo 'the cluster is closed, and no host speaks for another'
-  refused 'refused' mosquitto_pub -h a -t site/hello -m plain
-  refused 'authori' foxmq pub -q 1 site/hello anonymous
+  refused 'refused' mosquitto_pub -h a -t demo/hello -m plain
+  refused 'authori' foxmq pub -q 1 demo/hello anonymous
   refused 'authori' foxmq pub -u alice -P secret -q 1 elsewhere denied
   for h in b e; do
     refused 401 curl -fsS --cacert site/ca.crt -H "Authorization: Bearer $(cat "site/hosts/$h/admin-token")" https://a:9883/v1/members
@@ -87,7 +87,7 @@ try_site() {
 
   echo 'commands work without the first host'
   stop a
-  foxmq user permit --cluster alice 'all site/#' 'all more/#'
+  foxmq user permit --cluster alice 'all demo/#' 'all more/#'
   foxmq pub -u alice -P secret -q 1 -r more/hello again
   foxmq sub -u alice -P secret -C 1 more/hello
   foxmq health

@@ -24,7 +24,7 @@ import (
 
 const (
 	members  = 4
-	follower = members // its index in site.nodes
+	follower = members // its index in testbed.nodes
 )
 
 // halls are the topics that '*' may publish on. An entry allows some of them.
@@ -61,8 +61,8 @@ func (e entries) text() string {
 	return text
 }
 
-// site is four members and a follower around the state machine's table of marks.
-type site struct {
+// testbed is four members and a follower around the state machine's table of marks.
+type testbed struct {
 	*parttest.World
 	t       *testing.T
 	table   *marks.Table
@@ -88,8 +88,8 @@ type node struct {
 	entries  entries
 }
 
-func newSite(t *testing.T) *site {
-	s := &site{
+func newTestbed(t *testing.T) *testbed {
+	s := &testbed{
 		t:        t,
 		members:  []int{0, 1, 2, 3},
 		accounts: accounts{rates: map[string]int{}, forgets: map[string]int{}},
@@ -105,34 +105,34 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
-func (s *site) emptyState() {
+func (s *testbed) emptyState() {
 	s.World = parttest.New(s.t)
 	s.table = new(marks.New(&s.Step, s))
 	s.Watch(s.table)
 }
 
-func (s *site) MemoryBound() int64      { return cmp.Or(s.bound, 16<<20) }
-func (s *site) MayMark(number int) bool { return slices.Contains(s.speakers(), number) }
+func (s *testbed) MemoryBound() int64      { return cmp.Or(s.bound, 16<<20) }
+func (s *testbed) MayMark(number int) bool { return slices.Contains(s.speakers(), number) }
 
-func (s *site) speakers() []int {
+func (s *testbed) speakers() []int {
 	return slices.DeleteFunc(slices.Clone(s.members), func(n int) bool { return s.demoted[n] })
 }
 
-func (s *site) level() uint64 {
+func (s *testbed) level() uint64 {
 	if s.oldLevel {
 		return level.Marks - 1
 	}
 	return level.Marks
 }
 
-func (s *site) must(err error) {
+func (s *testbed) must(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-func (s *site) listing(n *node) users.Listing {
+func (s *testbed) listing(n *node) users.Listing {
 	key := fmt.Sprint(n.accounts, n.entries)
 	if _, known := s.listings[key]; !known {
 		c := users.Config{UsersFile: filepath.Join(n.dir, "users"), PermissionsFile: filepath.Join(n.dir, "entries")}
@@ -146,7 +146,7 @@ func (s *site) listing(n *node) users.Listing {
 }
 
 // start starts nodes. Below level.Marks, those without a file have yet to ask the members.
-func (s *site) start(nodes ...*node) {
+func (s *testbed) start(nodes ...*node) {
 	for _, n := range nodes {
 		var err error
 		n.Users, err = Open(Config{
@@ -170,24 +170,24 @@ func (s *site) start(nodes ...*node) {
 	}
 }
 
-func (s *site) stop(nodes ...*node) {
+func (s *testbed) stop(nodes ...*node) {
 	for _, n := range nodes {
 		n.Users = nil
 	}
 }
 
-func (s *site) wipe(nodes ...*node) {
+func (s *testbed) wipe(nodes ...*node) {
 	for _, n := range nodes {
 		n.Users = nil
 		n.dir = s.t.TempDir()
 	}
 }
 
-func (s *site) running() []*node {
+func (s *testbed) running() []*node {
 	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.Users == nil })
 }
 
-func (s *site) order(member int, c *command.SetMarks) ([]effect.Outcome, error) {
+func (s *testbed) order(member int, c *command.SetMarks) ([]effect.Outcome, error) {
 	if s.stalled {
 		return nil, errors.New("no quorum")
 	}
@@ -204,21 +204,21 @@ func (s *site) order(member int, c *command.SetMarks) ([]effect.Outcome, error) 
 }
 
 // copyUsers and copyEntries give nodes the operator's latest version of one file.
-func (s *site) copyUsers(nodes ...*node) {
+func (s *testbed) copyUsers(nodes ...*node) {
 	for _, n := range nodes {
 		n.accounts = accounts{maps.Clone(s.accounts.rates), maps.Clone(s.accounts.forgets)}
 		s.reload(n)
 	}
 }
 
-func (s *site) copyEntries(nodes ...*node) {
+func (s *testbed) copyEntries(nodes ...*node) {
 	for _, n := range nodes {
 		n.entries = maps.Clone(s.entries)
 		s.reload(n)
 	}
 }
 
-func (s *site) reload(n *node) {
+func (s *testbed) reload(n *node) {
 	if n.Users != nil {
 		n.Follow(s.listing(n))
 		n.Save()
@@ -226,14 +226,14 @@ func (s *site) reload(n *node) {
 }
 
 // deploy gives all nodes both files, and lets them settle.
-func (s *site) deploy() {
+func (s *testbed) deploy() {
 	s.copyUsers(s.nodes...)
 	s.copyEntries(s.nodes...)
 	s.settle()
 }
 
 // settle lets the running nodes review their marks until none has a reason to.
-func (s *site) settle() {
+func (s *testbed) settle() {
 	s.t.Helper()
 	ended, cancel := context.WithCancel(s.t.Context())
 	cancel() // so that a review does not pause
@@ -256,13 +256,13 @@ func (s *site) settle() {
 }
 
 // add deploys a user with an entry, and retire deploys files that have neither.
-func (s *site) add(name, allowed string) {
+func (s *testbed) add(name, allowed string) {
 	s.accounts.rates[name] = 0
 	s.entries[name] = allowed
 	s.deploy()
 }
 
-func (s *site) retire(name string) {
+func (s *testbed) retire(name string) {
 	delete(s.accounts.rates, name)
 	delete(s.entries, name)
 	s.deploy()
@@ -289,7 +289,7 @@ func (n *node) answer(name string) string {
 }
 
 // expect checks the answer of all running nodes.
-func (s *site) expect(name, want string) {
+func (s *testbed) expect(name, want string) {
 	s.t.Helper()
 	for _, n := range s.running() {
 		if got := n.answer(name); got != want {

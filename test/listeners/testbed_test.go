@@ -26,31 +26,31 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// site is a node, and a certificate authority for it and its clients.
-type site struct {
+// testbed is a node, and a certificate authority for it and its clients.
+type testbed struct {
 	*testing.T
 	dir       string
 	authority tls.Certificate
 	server    *foxmq.Server
 }
 
-func newSite(t *testing.T) *site {
+func newTestbed(t *testing.T) *testbed {
 	t.Parallel()
-	s := &site{T: t, dir: t.TempDir()}
+	s := &testbed{T: t, dir: t.TempDir()}
 	s.authority = s.issue("ca", s.newKey())
 	return s
 }
 
-func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
+func (s *testbed) path(name string) string { return filepath.Join(s.dir, name) }
 
-// write replaces a file at once. DIR in its text stands for the site's directory.
-func (s *site) write(name, text string) {
+// write replaces a file at once. DIR in its text stands for the testbed's directory.
+func (s *testbed) write(name, text string) {
 	text = strings.NewReplacer("\t", "", "DIR", s.dir).Replace(text)
 	kit.Must(s, os.WriteFile(s.path(name+".new"), []byte(text), 0o600))
 	kit.Must(s, os.Rename(s.path(name+".new"), s.path(name)))
 }
 
-func (s *site) newKey() crypto.Signer {
+func (s *testbed) newKey() crypto.Signer {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	kit.Must(s, err)
 	return key
@@ -58,7 +58,7 @@ func (s *site) newKey() crypto.Signer {
 
 // issue writes NAME.pem, with a certificate and its key. The first one is that of the authority, whose
 // certificate also goes into ca.crt.
-func (s *site) issue(name string, key crypto.Signer, hosts ...string) tls.Certificate {
+func (s *testbed) issue(name string, key crypto.Signer, hosts ...string) tls.Certificate {
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: name},
 		DNSNames:  hosts,
@@ -88,7 +88,7 @@ func (s *site) issue(name string, key crypto.Signer, hosts ...string) tls.Certif
 }
 
 // revoke writes ca.crl with these certificates.
-func (s *site) revoke(certificates ...tls.Certificate) {
+func (s *testbed) revoke(certificates ...tls.Certificate) {
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().AddDate(1, 0, 0)}
 	for _, c := range certificates {
 		entry := x509.RevocationListEntry{SerialNumber: c.Leaf.SerialNumber, RevocationTime: time.Now()}
@@ -100,7 +100,7 @@ func (s *site) revoke(certificates ...tls.Certificate) {
 	s.writePEM("ca.crl", &pem.Block{Type: "X509 CRL", Bytes: der})
 }
 
-func (s *site) writePEM(name string, blocks ...*pem.Block) {
+func (s *testbed) writePEM(name string, blocks ...*pem.Block) {
 	var text []byte
 	for _, block := range blocks {
 		text = slices.Concat(text, pem.EncodeToMemory(block))
@@ -110,7 +110,7 @@ func (s *site) writePEM(name string, blocks ...*pem.Block) {
 }
 
 // start runs a node with the tables of this foxmq.toml. It admits no anonymous clients by itself.
-func (s *site) start(settings string) {
+func (s *testbed) start(settings string) {
 	s.write("foxmq.toml", settings)
 	loaded, err := foxmq.Load(s.dir)
 	kit.Must(s, err)
@@ -120,10 +120,10 @@ func (s *site) start(settings string) {
 	}).Server(0)
 }
 
-func (s *site) addr(listener string) string { return s.server.Addr(listener).String() }
+func (s *testbed) addr(listener string) string { return s.server.Addr(listener).String() }
 
 // trust returns the TLS configuration of a client that dials broker.example.
-func (s *site) trust(certificates ...tls.Certificate) *tls.Config {
+func (s *testbed) trust(certificates ...tls.Certificate) *tls.Config {
 	roots := x509.NewCertPool()
 	roots.AddCert(s.authority.Leaf)
 	return &tls.Config{RootCAs: roots, ServerName: "broker.example", Certificates: certificates}
@@ -136,7 +136,7 @@ type visitor struct {
 }
 
 // connect returns nil if the client is refused.
-func (s *site) connect(url string, trust *tls.Config, o client.Options) *visitor {
+func (s *testbed) connect(url string, trust *tls.Config, o client.Options) *visitor {
 	e, err := endpoint.Parse(url)
 	kit.Must(s, err)
 	e.TLS = trust
@@ -156,7 +156,7 @@ func (s *site) connect(url string, trust *tls.Config, o client.Options) *visitor
 }
 
 // expectUser fails the test unless a client is connected and may publish only below its user's name.
-func (s *site) expectUser(v *visitor, user string) {
+func (s *testbed) expectUser(v *visitor, user string) {
 	s.Helper()
 	if v == nil {
 		s.Fatalf("%s is refused", user)

@@ -12,17 +12,17 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// site is a cluster of four machines.
-type site struct {
+// testbed is a cluster of four machines.
+type testbed struct {
 	t        *testing.T
 	machines []*machine
 	founding string // the address book, as it was written first
 }
 
 // found starts a new cluster, and has it keep a message.
-func found(t *testing.T) *site {
+func found(t *testing.T) *testbed {
 	t.Helper()
-	s := &site{t: t}
+	s := &testbed{t: t}
 	var addrs []string
 	for range 4 {
 		s.machines = append(s.machines, newMachine(t))
@@ -60,7 +60,7 @@ func remove(t *testing.T, path string) {
 }
 
 // start starts all nodes and waits until they are ready, each with its number.
-func (s *site) start() {
+func (s *testbed) start() {
 	s.t.Helper()
 	for _, m := range s.machines {
 		m.start()
@@ -73,7 +73,7 @@ func (s *site) start() {
 	}
 }
 
-func (s *site) stop() {
+func (s *testbed) stop() {
 	s.t.Helper()
 	for _, m := range s.machines {
 		m.stop()
@@ -82,7 +82,7 @@ func (s *site) stop() {
 
 // move gives a machine another address for the other nodes, which it listens on from its next
 // start on.
-func (s *site) move(machines ...int) {
+func (s *testbed) move(machines ...int) {
 	s.t.Helper()
 	for _, i := range machines {
 		s.machines[i].cluster = kit.FreeAddr(s.t, "udp")
@@ -90,7 +90,7 @@ func (s *site) move(machines ...int) {
 }
 
 // book returns the address book as it was first, but for where the machines are now.
-func (s *site) book() string {
+func (s *testbed) book() string {
 	var addrs []string
 	for _, m := range s.machines {
 		addrs = append(addrs, m.cluster)
@@ -99,7 +99,7 @@ func (s *site) book() string {
 }
 
 // bookAt returns it with these addresses.
-func (s *site) bookAt(addrs []string) string {
+func (s *testbed) bookAt(addrs []string) string {
 	const addr = "\naddr = "
 	entries := strings.Split(s.founding, addr)
 	for i := range addrs {
@@ -110,7 +110,7 @@ func (s *site) bookAt(addrs []string) string {
 }
 
 // nowhere returns as many addresses as there are machines, at which there is nobody.
-func (s *site) nowhere() (addrs []string) {
+func (s *testbed) nowhere() (addrs []string) {
 	s.t.Helper()
 	for range s.machines {
 		addrs = append(addrs, kit.FreeAddr(s.t, "udp"))
@@ -119,7 +119,7 @@ func (s *site) nowhere() (addrs []string) {
 }
 
 // give replaces the address book of machines, as an editor does that writes a new file.
-func (s *site) give(book string, machines ...*machine) {
+func (s *testbed) give(book string, machines ...*machine) {
 	s.t.Helper()
 	for _, m := range machines {
 		edited := m.path("address-book.toml~")
@@ -141,7 +141,7 @@ func reversed(book string) string {
 }
 
 // whole checks that each node has what the cluster keeps, and that no data were set aside for it.
-func (s *site) whole() {
+func (s *testbed) whole() {
 	s.t.Helper()
 	for _, m := range s.machines {
 		kit.ExpectRetained(s.t, m.MQTT, "state", "kept")
