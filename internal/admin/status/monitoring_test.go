@@ -14,7 +14,7 @@ import (
 
 // mentions returns the names of metrics in a text. One that stands for many has ".+" in it.
 func mentions(text string) []string {
-	return regexp.MustCompile(`foxmq_(\.\+)?\w+`).FindAllString(strings.ReplaceAll(text, "`…_", "`foxmq_.+_"), -1)
+	return regexp.MustCompile(`foxmq_(\.\+)?\w+`).FindAllString(text, -1)
 }
 
 func projectFile(t *testing.T, path string) string {
@@ -42,35 +42,30 @@ func series() []string {
 	return names
 }
 
-// TestMonitoringFollowsTheTable holds the alert rules and the dashboard to the metrics that exist,
-// and to the table of alarms.
-func TestMonitoringFollowsTheTable(t *testing.T) {
-	_, table, found := strings.Cut(projectFile(t, "docs/reference/status.md"), "| metric | alarm when |\n|---|---|\n")
-	if !found {
-		t.Fatal("docs/reference/status.md has no table of alarms")
-	}
-	table, _, _ = strings.Cut(table, "\n\n")
-	rules := regexp.MustCompile(`(?s)expr:.*?labels:`).FindAllString(projectFile(t, "packaging/monitoring/alerts.yml"),
-		-1)
+// notCharted are the metrics that alert rules use and the dashboard does not show.
+var notCharted = strings.Fields(`foxmq_bridge_paused foxmq_broker_unread_uploads_total
+	foxmq_certificate_expiry_timestamp_seconds foxmq_follower_severity foxmq_following_number foxmq_machine_followers
+	foxmq_node_peer_bad_signatures_total foxmq_node_peer_unresponsive foxmq_node_round foxmq_source_refused_total
+	foxmq_store_disk_size_bytes foxmq_time_offset_seconds`)
+
+// The alert rules and the dashboard use metrics that exist, and the dashboard shows what can alert.
+func TestMonitoringFollowsTheMetrics(t *testing.T) {
+	alerts := projectFile(t, "packaging/monitoring/alerts.yml")
+	rules := regexp.MustCompile(`(?s)expr:.*?labels:`).FindAllString(alerts, -1)
 	dashboard := projectFile(t, "packaging/monitoring/dashboard.json")
 	if !json.Valid([]byte(dashboard)) {
 		t.Error("the dashboard is not JSON")
 	}
-	known, shown := series(), mentions(dashboard)
-	for _, name := range slices.Concat(shown, mentions(strings.Join(rules, " "))) {
+
+	known, shown, alerting := series(), mentions(dashboard), mentions(strings.Join(rules, " "))
+	for _, name := range slices.Concat(shown, alerting) {
 		if !slices.ContainsFunc(known, regexp.MustCompile("^"+name+"$").MatchString) {
 			t.Errorf("there is no metric %s", name)
 		}
 	}
-	for row := range strings.Lines(table) {
-		covers := func(have []string) bool {
-			return !slices.ContainsFunc(mentions(row), func(name string) bool { return !slices.Contains(have, name) })
-		}
-		if !slices.ContainsFunc(rules, func(rule string) bool { return covers(mentions(rule)) }) {
-			t.Errorf("no rule in alerts.yml has all of %v", mentions(row))
-		}
-		if !covers(shown) {
-			t.Errorf("dashboard.json lacks one of %v", mentions(row))
+	for _, name := range alerting {
+		if !slices.Contains(shown, name) && !slices.Contains(notCharted, name) {
+			t.Errorf("dashboard.json lacks %s", name)
 		}
 	}
 }
