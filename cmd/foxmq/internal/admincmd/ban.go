@@ -19,9 +19,8 @@ import (
 const banKinds = `KIND is client (VALUE is a client id), user (a user name) or address (an address such as 192.0.2.7,
 or a prefix such as 192.0.2.0/24).`
 
-const banAddLong = `Ban a client, a user or an address from the whole cluster. Send the command to any one node; then
-all nodes close the banned connections and refuse new ones, also after a restart. An existing ban of
-the same VALUE is replaced.
+const banAddLong = `Ban a client, a user or an address from the whole cluster. All nodes close the banned connections
+and refuse new ones, also after a restart. An existing ban of the same VALUE is replaced.
 
 ` + banKinds
 

@@ -40,8 +40,8 @@ filters. foxmq session list shows the sessions of disconnected clients.
 BACKLOG counts the messages that wait to be sent to a client. RECEIVED and SENT count the messages
 from it and to it since it connected.
 
-Only a client's own node knows its address, listener, version of MQTT, time of connection and
-counters. A follower is asked for them only if --node or --client selects it.`
+For a follower's client, the address, listener, version of MQTT, time of connection and counters
+appear only if --node or --client selects it.`
 
 // NewClients returns the command foxmq clients.
 func NewClients() *cobra.Command {

@@ -24,8 +24,8 @@ server) and another node's server-reference for their listener. Before that, the
 acknowledged. Their wills are published, and they can resume their sessions on any node.
 
 The command returns when no client is left and the cluster has recorded the disconnections. It fails
-if the node cannot record them, as with a full disk or without a quorum. The node stays in draining
-mode after the command ends, until --undo or a restart.`
+if the node cannot record them, as with a full disk or without a quorum. The node goes on draining
+until --undo or a restart.`
 
 // NewDrain returns the command foxmq drain.
 func NewDrain() *cobra.Command {

@@ -41,12 +41,10 @@ func newHistoryErase() *cobra.Command {
 now. This cannot be undone. POSITION is what foxmq sub --order prints for the message, such as 1234
 or 1234.1.
 
-If the cluster has a quorum, each running node removes the payload from its data directory within a
-minute, and logs when it is done.
+With a quorum, each running node removes the payload within a minute, and logs when it is done.
 
-Copies are not erased: a retained or queued one, the certificate of a Sparkplug birth, or one that a
-bridge has set aside. The command names those that remain, and how to erase them. Backups, and data
-directories that were moved aside, keep their copies too. Receipts of other messages stay valid.`
+Copies, such as a retained or queued one, are not erased. The command names them, and says how to
+erase them. Backups, and data directories that were moved aside, keep their copies too.`
 	return remote.Command(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		if err := node.Erase(cmd.Context(), args[0]); err != nil {
 			return err

@@ -15,8 +15,7 @@ import (
 const levelLong = `Show the cluster's machine level (the version of its replicated state), and which members must be
 upgraded before it can rise.
 
-Upgrade nodes one by one. New behaviour takes effect on all nodes at once, when all of them run the
-new program. After that, the old program can no longer be used.
+The level rises when all members run the new program. After that, the old one can no longer be used.
 
 A member that will never return blocks the new level. --without tells one node to ignore such
 members for an hour. Once more than two thirds of the nodes have been told, the level rises without

@@ -18,10 +18,10 @@ import (
 
 const rebalanceLong = `Even out the clients, for example after a rolling restart. Run it for one node after another.
 
-The node disconnects the clients that it has above the mean of the ready nodes, with reason code 0x9C
-(use another server) and an emptier node's server-reference. It makes one pass and refuses nobody,
-so a client that knows no other node comes back. The command reports how many did. It needs a quorum.
-Only members take part; use a load balancer to spread clients over followers.
+The node disconnects the clients that it has above the mean of the ready nodes, with reason code
+0x9C (use another server) and an emptier node's server-reference. It makes one pass and refuses
+nobody, so a client that knows no other node comes back. The command reports how many did. It needs
+a quorum. Only members take part.
 
 Clients that hold or wait for a claim stay, and so do workers that have a job. Without --all, so do
 clients with a will, which would be published, and clients with subscriptions in a clean session,

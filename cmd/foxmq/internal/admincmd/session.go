@@ -90,8 +90,7 @@ func formatTimeOr(t time.Time, zero string) string {
 func newSessionRemove() *cobra.Command {
 	cmd := cmdline.NewCommand("remove", "Remove disconnected sessions, with their subscriptions and backlog")
 	cmd.Long = `Remove the disconnected sessions that meet all given filters, with their subscriptions and backlog.
-A session stays if its client is connected, or connects before its turn. foxmq session list takes
-the same filters.
+A session stays if its client connects before its turn. foxmq session list takes the same filters.
 
 A session expires by itself after --max-session-expiry, 7 days by default, so a longer --offline-for
 finds nothing.`

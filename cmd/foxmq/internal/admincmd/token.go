@@ -28,9 +28,8 @@ Each node has its own administrator token: the one from --admin-token-file, or e
 generates in its data directory. Further tokens have a name and a role, and their hashes are stored
 in tokens.toml in the configuration directory. A running node reads that file when it changes.
 
-A node sees every token that it checks. So never let several nodes accept one administrator's or
-publisher's token: whoever captures one node could use it on the others, and an administrator can
-remove members. Copy tokens.toml to other nodes only if it has nothing but viewers.
+Never let several nodes accept one administrator's or publisher's token: whoever captures one node
+could use it on the others.
 
 foxmq setup writes a token for each host; for a running cluster, add --existing.`
 

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/keyvalue"
 )
 
-const unorderedSetLong = `Replace the list of unordered topics in the whole cluster. It has at most 64 topic filters.
-Without a filter, the list is emptied, and all topics are ordered again.
+const unorderedSetLong = `Replace the list of unordered topics in the whole cluster. Without a filter, all topics are
+ordered again.
 
 A message at QoS 0 on a listed topic goes straight to the connected subscribers, also without a
 quorum. It has no position, and the history misses it. Retained messages, Sparkplug, and the topics

@@ -17,9 +17,8 @@ import (
 
 const getLong = `Print the retained message of a topic, or those that match a filter, and end.
 
-The answer includes every message that was acknowledged before, on any node. With --order each line
-begins with the message's version, which foxmq pub --if takes. If nothing is retained, the exit code
-is 5.`
+The answer includes every message that was acknowledged before, on any node. foxmq pub --if takes
+the version that --order prints. If nothing is retained, the exit code is 5.`
 
 // NewGet returns the command foxmq get.
 func NewGet() *cobra.Command {

@@ -26,9 +26,9 @@ import (
 
 const receiptLong = `Get and verify proofs that a supermajority of the members signed a message's position in the order.
 
-A node that runs with --keep-stream gives a receipt to the message's publisher, and to clients that
-may subscribe to its topic. foxmq pub and sub print each message's index with --order. Anybody who
-has the address book can verify a receipt offline.`
+A node with --keep-stream gives a receipt to the message's publisher and to clients that may read
+its topic. foxmq pub and sub print a message's index with --order. Verifying needs only the address
+book.`
 
 // NewReceipt returns the command foxmq receipt.
 func NewReceipt() *cobra.Command {

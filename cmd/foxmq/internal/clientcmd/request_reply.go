@@ -155,8 +155,8 @@ func (r *replier) output(ctx context.Context, cmd *cobra.Command, request *mqtt.
 
 const requestLong = `Publish a request and print the reply.
 
-Any subscriber of the topic may reply: foxmq reply, or any MQTT 5 client that publishes to the
-request's response topic with the request's correlation data.`
+Any subscriber may reply: foxmq reply, or an MQTT 5 client that publishes to the response topic with
+the request's correlation data.`
 
 // request holds the flags of foxmq request.
 type request struct {

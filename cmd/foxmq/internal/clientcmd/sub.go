@@ -22,9 +22,8 @@ import (
 const subLong = `Subscribe to topics and print their messages. If several servers are given, the command fails over
 between them.
 
-The options are those of mosquitto_sub, so -h is the host. With --order each line begins with the
-message's position and time in the cluster's order, which are the same on every node. --from starts
-with past messages, if the node runs with --keep-stream.
+The options are those of mosquitto_sub, so -h is the host. --from needs a node that runs with
+--keep-stream.
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 

@@ -33,11 +33,7 @@ downloaded, and FILE appears only when it is complete. foxmq restore reads it.
 
 If enough memory is free, the command also checks that the state loads, and fails if it does not.
 
---history adds the message history that the node keeps with --keep-stream, which serves readers of
-the past and receipts.
-
-Without a quorum, --without-quorum saves the newest checkpoint that enough members have signed,
-from any of the nodes in FOXMQ_ADMIN. It lacks whatever was acknowledged later.
+--without-quorum takes the newest signed checkpoint from any of the nodes in FOXMQ_ADMIN.
 
 Keep the configuration directory of each node as well: its key, users.toml, secrets and settings are
 not in the backup.`

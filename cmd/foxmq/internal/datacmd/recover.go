@@ -35,18 +35,16 @@ import (
 const recoverLong = `Create a new cluster from a stopped node's data, when so many members are permanently lost that
 there is no quorum, or when a bug makes the nodes panic at every start.
 
-Stop all surviving nodes, and run this command with --dry-run on each: it shows the last index that
-the node has. Then run it without --dry-run on the node with the highest index. It writes the
-configuration directory of a single node, with a new key, the survivor's state, the bridges' backlog
-and the history. It copies settings, users, permissions, tokens, secrets and the node's certificate
-authority, and names other files. The old directory stays as it is. Start the node, and add the
-other machines with foxmq members add.
+Stop all survivors, and run --dry-run on each. Then run the command on the one with the highest
+index. It writes the configuration directory of a single node, with a new key, the survivor's state,
+the bridges' backlog and the history. It copies settings, users, permissions, tokens, secrets and
+the node's certificate authority, and names other files. The old directory stays as it is. Start the
+node, and add the other machines with foxmq members add.
 
 A follower's data works too, but lacks the bridges' backlog, so prefer a member with the same index.
 The new cluster has no followers: they need a new token and an empty data directory.
 
-Data that only the missing members had is lost. If they come back, they cannot connect to the new
-cluster.
+Data that only the missing members had is lost, and they cannot connect to the new cluster.
 
 After a panic, a corrected release loses nothing. If you cannot wait for one, run this command on a
 node that has panicked, even one that runs alone. It reports the panic, and prints the line to type,

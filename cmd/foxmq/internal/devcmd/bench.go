@@ -19,16 +19,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-const benchLong = `Measure throughput, latency and resource use on loopback, with a built-in load generator. Each run
-starts a fresh broker: a single FoxMQ node (target one), a cluster of four with publishers and
-subscribers on different nodes (target four), or Mosquitto if it is installed. Each workload runs
-once on every target per round, and the table shows the medians of the rounds. With --addr, brokers
-that are already running are measured instead: publishers connect to the first half of the addresses
-and subscribers to the rest. An address may be a URL such as mqtts://a. The clients then use
-FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_CAFILE, and need the topics foxmq-bench/#.
+const benchLong = `Measure throughput, latency and resource use on loopback. Each run starts a fresh broker: a single
+FoxMQ node (target one), a cluster of four with publishers and subscribers on different nodes
+(target four), or Mosquitto if it is installed. Each workload runs once on every target per round,
+and the table shows the medians of the rounds.
 
-The table goes to standard output, progress to standard error. The exit code is 0 if everything
-could be measured, whatever the figures are.`
+With --addr, publishers connect to the first half of the addresses and subscribers to the rest. An
+address may be a URL such as mqtts://a. The clients then use FOXMQ_USERNAME, FOXMQ_PASSWORD and
+FOXMQ_CAFILE, and need the topics foxmq-bench/#.
+
+Progress goes to standard error. The exit code is 0 if everything could be measured.`
 
 // benchmark holds the flags of foxmq bench.
 type benchmark struct {

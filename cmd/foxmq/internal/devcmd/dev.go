@@ -62,9 +62,8 @@ type devNode struct {
 	pid                  int      // the node's process id, once it is started
 }
 
-const devLong = `Run a cluster on loopback, without users. It keeps a history, so that messages can be read back and
-have receipts. Its address book, keys and data are in a temporary directory. Ctrl-C stops all nodes
-and removes the directory.
+const devLong = `Run a cluster on loopback, without users. It keeps a history for replays and receipts. Its files are
+in a temporary directory, which is removed when Ctrl-C stops the nodes.
 
 Settings of foxmq run, given as flags or environment variables, apply to all nodes; foxmq.toml is
 not read. A listener's address applies to the first node, and each further node uses the next port.`

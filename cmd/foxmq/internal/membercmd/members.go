@@ -28,11 +28,8 @@ import (
 
 const membersLong = `Show the members of the cluster, and the changes that are under way.
 
-Members can change while the cluster runs. Each change is a complete new member list, which more
-than two thirds of the members must approve: name their admin listeners with --admin, or have each
-operator run foxmq members approve on the new address book. The list takes effect once more than two
-thirds of its own members are ready, too: existing members that have approved, and new members that
-have caught up. Clients of the members that stay are not disconnected.
+More than two thirds of the members must approve a change: name their admin listeners with --admin.
+Clients of the members that stay are not disconnected. docs/reference/members.md has the rules.
 
 The commands add, remove and replace return when the new list is in force, or else print which
 approvals or new members are still missing. They refuse a change that would lose the quorum, and on

@@ -36,9 +36,8 @@ foxmq members --help describes its checks and its output.`
 
 const joinLong = `
 
-It is safest to pass public keys from foxmq address-book new-key to --public-key, in the order of
-the arguments. Otherwise this command creates the private keys, and you must copy them along with
-the address book.`
+It is safest to give --public-key, in the order of the arguments. Otherwise the command creates the
+private keys, which you must copy along with the address book.`
 
 // change holds the arguments and flags of a command that changes the members.
 type change struct {

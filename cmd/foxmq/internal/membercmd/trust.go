@@ -27,8 +27,7 @@ import (
 
 const trustLong = `Show which node may speak for whom: the rules of trust.toml, the members' votes, and refusals.
 
-Each member votes for its own copy of the file. Rules take effect when more than two thirds vote for
-the same. The exit code is 1 unless rules are in force and the asked members have no other file.
+The exit code is 1 unless rules are in force and the asked members have no other file.
 
 With several nodes in --admin, it also warns if they share an admin token or a TLS key, or if
 another node's certificate has an administrator's name.`

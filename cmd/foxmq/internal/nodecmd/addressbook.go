@@ -36,11 +36,9 @@ func newNewKey() *cobra.Command {
 	cmd.Long = `Create a node's private key on the node's own machine, and print the public key.
 
 Pass the public key to --public-key of foxmq address-book from-list, foxmq members add or foxmq
-members replace. Then copy the address book that this writes into the key's directory. The private
-key never leaves the machine.
+members replace. Then copy the address book that this writes into the key's directory.
 
-Existing files are never replaced. If a node finds several keys in its directory, it uses the one
-that is in its address book.`
+Existing files are never replaced. Of several keys, a node uses the one in its address book.`
 	dir := cmd.Flags().StringP("output-dir", "O", config.DefaultDir, "the node's configuration `directory`")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		key, err := addressbook.NewKey()

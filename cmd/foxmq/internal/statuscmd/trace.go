@@ -29,8 +29,8 @@ KIND is client (VALUE is a client id), topic (a topic filter) or address (an add
 192.0.2.7, or a prefix such as 192.0.2.0/24). A client's trace covers the messages that it publishes
 or receives. Ctrl-C ends the trace.
 
-A trace that is started on a member covers all members. For the clients of a follower, send the
-command to that follower, which traces only itself.`
+A trace on a member covers all members. A follower traces only itself, so ask it about its own
+clients.`
 
 // traceEvery is how often the command polls the node for the trace.
 const traceEvery = 500 * time.Millisecond

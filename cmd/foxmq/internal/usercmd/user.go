@@ -36,9 +36,8 @@ input is not a terminal, its first line is the password. Only the password's has
 machine.
 
 Give devices generated secrets: a node checks thousands of those per second, but only about 50
-passwords per second on each processor. --generate-secret prints the secret of one user.
---names-file adds many users, and prints NAME,SECRET for each as CSV; existing users are skipped. A
-secret cannot be shown again later.`
+passwords on each processor. --names-file skips existing users, and prints NAME,SECRET for the
+others as CSV. A secret cannot be shown again.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if mode != "append" && mode != "truncate" {
 			return exit.Usagef("--write-mode %q: want append or truncate", mode)
