@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/effect"
 )
 
-// lagging returns a testbed with rules, whose time is 20 s behind. Its client "open" has a queued message,
-// a will delay of 3 s and an expiry of 5 s.
+// lagging returns a testbed with rules, whose time is 20 s behind. Its client "open" has a queued
+// message, a will delay of 3 s and an expiry of 5 s.
 func lagging(t *testing.T) testbed {
 	s := newTestbed(t)
 	s.enact()

@@ -123,7 +123,8 @@ func retain(t *testing.T, c *client.Client, messages ...string) {
 	}
 }
 
-// link is a bridge of the location owner. Each direction carries t/#, and puts its text after the t/.
+// link is a bridge of the location owner. Each direction carries t/#, and puts its text after the
+// t/.
 type link struct {
 	owner, peer int
 	in, out     *string
@@ -174,7 +175,8 @@ func (g graph) spread(location int, rest string, passed []int, by int, arrive fu
 	}
 }
 
-// start runs the graph, and returns the addresses of its locations when all bridges have subscribed.
+// start runs the graph, and returns the addresses of its locations when all bridges have
+// subscribed.
 func (g graph) start(t *testing.T) (addrs []string) {
 	var clusters []embedded
 	for range g.clusters {
@@ -211,8 +213,8 @@ func (g graph) start(t *testing.T) (addrs []string) {
 	return addrs
 }
 
-// Every location publishes a message, a retained one, a deletion, a will, and a last message. Whatever
-// circled would come too often while the later ones travel.
+// Every location publishes a message, a retained one, a deletion, a will, and a last message.
+// Whatever circled would come too often while the later ones travel.
 func TestRandomGraphs(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(sized(6, 300)) {

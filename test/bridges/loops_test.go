@@ -74,8 +74,8 @@ func TestInvalidTopicIsSetAside(t *testing.T) {
 	}
 }
 
-// exchange has each of two locations publish twice, in turns, and fails unless both get each message as
-// often as they should.
+// exchange has each of two locations publish twice, in turns, and fails unless both get each
+// message as often as they should.
 func exchange(t *testing.T, a, b embedded, echoes int) {
 	watchers := []*watcher{watch(t, a.Addr(0), "t/#"), watch(t, b.Addr(0), "t/#")}
 	for n := range 4 {

@@ -255,8 +255,8 @@ func TestSameBridge(t *testing.T) {
 		remote_username ann
 		remote_password secret
 		remote_clientid edge
-		topic +/temp out 1 rooms/ testbed/7/
-		topic # in 1 orders/ testbed/7/orders/
+		topic +/temp out 1 rooms/ plant/7/
+		topic # in 1 orders/ plant/7/orders/
 		topic "" in 2 clock world/time
 		topic chat/# both 0 "" "" # both ways
 		topic bare out "" ""
@@ -295,8 +295,8 @@ func TestSameBridge(t *testing.T) {
 				kit.Subscribe(t, clients[side], "#", 1)
 			}
 			crossing := map[string]string{
-				"edge rooms/a/temp": "testbed/7/a/temp", "edge plain": "plain", "edge chat/a": "chat/a",
-				"cloud chat/b": "chat/b", "cloud testbed/7/orders/a/b": "orders/a/b", "cloud world/time": "clock",
+				"edge rooms/a/temp": "plant/7/a/temp", "edge plain": "plain", "edge chat/a": "chat/a",
+				"cloud chat/b": "chat/b", "cloud plant/7/orders/a/b": "orders/a/b", "cloud world/time": "clock",
 				"edge bare": "bare", "edge local/odd": "odd", "edge first": "renamed/first",
 			}
 			for from := range crossing {

@@ -15,8 +15,9 @@ const (
 	Remote                     // all are in one rack except the last member, which is 500 times as far away
 )
 
-// locations has the one-way delays between the locations of each layout. The diagonal is the delay within a
-// location. For regions, the values are half the typical round trip of public clouds, in ms.
+// locations has the one-way delays between the locations of each layout. The diagonal is the delay
+// within a location. For regions, the values are half the typical round trip of public clouds, in
+// ms.
 var locations = map[Layout][][]float64{
 	Equal:        {{1}},
 	TwoLocations: {{1, 60}, {60, 1}},

@@ -36,7 +36,8 @@ func (s *testbed) firstPage(n *node) Page {
 	return page
 }
 
-// newOldTestbed returns a testbed below level.Marks that has removed door. Node 0 has just started without data.
+// newOldTestbed returns a cluster below level.Marks that has removed door. Node 0 has just started
+// without data.
 func newOldTestbed(t *testing.T) *testbed {
 	s := newTestbed(t)
 	s.oldLevel = true
