@@ -75,7 +75,7 @@ func addCommands(root *cobra.Command) {
 		admincmd.NewRebalance(),
 		admincmd.NewFound(),
 		datacmd.NewBackup(),
-		datacmd.NewRestore(),
+		datacmd.NewRestore(nodecmd.NewSiteRestore()),
 		datacmd.NewLog(),
 	)
 

@@ -29,6 +29,11 @@ var privateKeyTypes = []string{"PRIVATE KEY", "EC PRIVATE KEY"}
 // LoadKey reads a node's private key from a PEM file, in SEC 1 or PKCS #8 form.
 func LoadKey(path string) (*ecdsa.PrivateKey, error) { return loadPEM(path, "key", firstPrivateKey) }
 
+// ParseKey is LoadKey for the content of a file.
+func ParseKey(text []byte) (*ecdsa.PrivateKey, error) {
+	return firstPrivateKey(files.ParseBlocks("key", text))
+}
+
 // WarnOfKeyFile warns of the blocks in a file that LoadKey does not use.
 func WarnOfKeyFile(path string, warn files.Warn) {
 	blocks, _ := files.ReadBlocks(path) // LoadKey reports any error

@@ -20,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/setup"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // AllHosts stands for all hosts in Config.Overwrite.
@@ -56,12 +57,7 @@ func Run(ctx context.Context, cfg Config, site *setup.Deliveries) error {
 	if err := r.choose(); err != nil {
 		return err
 	}
-	defer r.each(r.hosts, len(r.hosts), func(h *host) error { //nolint:errcheck // closing reports nothing
-		if h.conn != nil {
-			h.conn.close()
-		}
-		return nil
-	})
+	defer r.hangUp()
 
 	err := r.plan(ctx)
 	r.warnOfDropped()
@@ -83,14 +79,28 @@ func Run(ctx context.Context, cfg Config, site *setup.Deliveries) error {
 		}
 	}
 
+	r.markUsedKeys()
 	var errs []error
 	for _, h := range r.hosts {
-		h.Keys.Used = slices.Contains(h.node.Histories, setup.HistoryFile(h.Keys.Fingerprint))
 		if h.leftOut != nil {
 			errs = append(errs, fmt.Errorf("%s was left out: %w", h.Name, h.leftOut))
 		}
 	}
 	return errors.Join(append(errs, err)...)
+}
+
+func (r *run) hangUp() {
+	pace.Parallel(r.hosts, func(_ int, h *host) {
+		if h.conn != nil {
+			h.conn.close()
+		}
+	})
+}
+
+func (r *run) markUsedKeys() {
+	for _, h := range r.hosts {
+		h.Keys.Used = slices.Contains(h.node.Histories, setup.HistoryFile(h.Keys.Fingerprint))
+	}
 }
 
 func (r *run) choose() error {
@@ -196,8 +206,7 @@ func (r *run) look(ctx context.Context, h *host) error {
 
 func (r *run) compare(h *host) error {
 	if h.Existing && !h.node.Running && !h.has(config.SettingsFile) {
-		h.leftOut = hint.With(errors.New("the site has no settings for it, and neither has "+packagedDir),
-			"put its configuration there, or copy its files by hand")
+		h.leftOut = errNoSettings()
 		return nil
 	}
 
@@ -209,6 +218,11 @@ func (r *run) compare(h *host) error {
 		h.warnings = append(h.warnings, fmt.Sprintf("keeps its key: %v; %s", err, hint.Of(err)))
 	}
 	return h.planFiles(r.site.Authority)
+}
+
+func errNoSettings() error {
+	return hint.With(errors.New("the site has no settings for it, and neither has "+packagedDir),
+		"put its configuration there, or copy its files by hand")
 }
 
 // propose has the host check the change, and learns from it whether that needs a restart.

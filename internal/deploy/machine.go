@@ -26,6 +26,7 @@ import (
 const (
 	tlsFile   = "tls.pem"
 	tokenFile = "admin-token"
+	joinFile  = "join-token"
 )
 
 // keptWhenGone are the files whose content a running node keeps in force after their removal.
@@ -36,6 +37,7 @@ type Machine struct {
 	Dir     string // the service's configuration directory
 	Scratch string // a directory in memory that only root may change, for the files to check
 	Service Service
+	Data    Data
 }
 
 // Service runs a host's node.
@@ -91,10 +93,14 @@ type session struct {
 	dir    directory
 	lock   *os.File
 	record record
-	change *change // set once it has passed the check
+	change *change  // set once it has passed the check
+	backup *os.File // as far as a restore has sent it
 }
 
 func (s *session) close() {
+	if s.backup != nil {
+		_ = s.backup.Close()
+	}
 	if s.lock != nil {
 		_ = s.lock.Close()
 	}
@@ -104,7 +110,7 @@ func (s *session) close() {
 }
 
 func (s *session) answer(ctx context.Context, req request) (r reply) {
-	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, req.timeout())
 	defer cancel()
 
 	if err := s.handle(ctx, req, &r); err != nil {
@@ -141,6 +147,8 @@ func (s *session) handle(ctx context.Context, req request, r *reply) (err error)
 	case req.Op == opOutline && len(req.Names) == 1:
 		r.Outline, err = s.outline(req.Names[0])
 		return err
+	case req.Op == opRestore && req.Restore != nil && s.Data != nil:
+		return s.handleRestore(ctx, req.Restore, &r.Restore)
 	case req.Op == opPropose && req.Change != nil:
 		return s.propose(ctx, req.Change, r)
 	case s.change == nil:

@@ -45,6 +45,8 @@ const (
 	opNode    = "node"    // describe the node
 	opFinish  = "finish"  // keep the change
 	opUndo    = "undo"    // put the earlier files back
+
+	opRestore = "restore" // take one step of a restore
 )
 
 type request struct {
@@ -52,6 +54,16 @@ type request struct {
 	Site   string   `json:",omitempty"` // for opLook: identifies the authority
 	Names  []string `json:",omitempty"` // for opLook and opOutline
 	Change *change  `json:",omitempty"` // for opPropose
+
+	Restore *restoreRequest `json:",omitempty"`
+}
+
+// timeout returns how long the host's side may work on the request.
+func (req *request) timeout() time.Duration {
+	if req.Restore != nil && (req.Restore.Step == stepVerify || req.Restore.Step == stepReplace) {
+		return restoreTimeout
+	}
+	return serviceTimeout
 }
 
 // change brings a host's files to the site's state.
@@ -78,6 +90,8 @@ type reply struct {
 	Settings []string // those that the change alters, and that need a restart
 	PutBack  []string // the files that an undo has restored or removed
 	Revived  []string
+
+	Restore restoreReply `json:",omitzero"`
 }
 
 // hostFiles describes a host's configuration directory.
@@ -193,7 +207,7 @@ func (c *connection) call(req request) (r reply, err error) {
 
 	limit := replyTimeout
 	if req.Op != opLook && req.Op != opNode && req.Op != opSpare {
-		limit += serviceTimeout
+		limit += req.timeout()
 	}
 	err = c.within(limit, func() error {
 		_ = c.send(line) // reading tells why the connection has ended

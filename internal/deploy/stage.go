@@ -16,6 +16,12 @@ import (
 // check judges a copy of the configuration directory that has the change. The node itself would
 // reload some files as soon as they are in place.
 func (s *session) check(ctx context.Context, c *change) ([]string, error) {
+	return s.withStage(c, func(stage string) ([]string, error) { return s.Service.Check(ctx, stage) })
+}
+
+// withStage calls use with a copy of the configuration directory that has the change. The texts that
+// it returns name the real directory instead.
+func (s *session) withStage(c *change, use func(stage string) ([]string, error)) ([]string, error) {
 	stage, err := os.MkdirTemp(s.Scratch, "foxmq-deploy-")
 	if err != nil {
 		return nil, err
@@ -25,12 +31,12 @@ func (s *session) check(ctx context.Context, c *change) ([]string, error) {
 		return nil, err
 	}
 
-	warnings, err := s.Service.Check(ctx, stage)
+	texts, err := use(stage)
 	inPlace := func(text string) string { return strings.ReplaceAll(text, stage, s.Dir) }
 	if err != nil {
 		err = errors.New(inPlace(err.Error()))
 	}
-	return container.Map(warnings, inPlace), err
+	return container.Map(texts, inPlace), err
 }
 
 func (s *session) stage(dir string, c *change) error {

@@ -13,6 +13,11 @@ func tryLock(f *os.File) bool {
 	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != syscall.EWOULDBLOCK
 }
 
+func belongsTo(file os.FileInfo, owner Owner) bool {
+	stat, ok := file.Sys().(*syscall.Stat_t)
+	return ok && int(stat.Uid) == owner.UID
+}
+
 func runAs(cmd *exec.Cmd, owner Owner, groups []int) {
 	if owner.UID == os.Getuid() {
 		return

@@ -11,4 +11,6 @@ import (
 
 func tryLock(*os.File) bool { return true }
 
+func belongsTo(os.FileInfo, Owner) bool { return false }
+
 func runAs(*exec.Cmd, Owner, []int) {}

@@ -35,7 +35,8 @@ var notActive = regexp.MustCompile(`(?m)^ActiveState=(inactive|failed|activating
 
 // Packaged returns this machine, with the service of the packages.
 func Packaged() *Machine {
-	return &Machine{Dir: packagedDir, Scratch: "/run", Service: &systemd{}}
+	service := &systemd{}
+	return &Machine{Dir: packagedDir, Scratch: "/run", Service: service, Data: service}
 }
 
 // systemd is the Service of the packages.

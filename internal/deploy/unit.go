@@ -176,15 +176,22 @@ func (u *unit) parseStart(shown string, written []string) error {
 	return nil
 }
 
-// setting returns a text setting of the node, or "".
-func (u *unit) setting(name string) string {
+func (u *unit) flag(name string) (value string, found bool) {
 	for i, arg := range slices.Backward(u.args) {
 		if value, found := strings.CutPrefix(arg, "--"+name+"="); found {
-			return value
+			return value, true
 		}
 		if i > 0 && u.args[i-1] == "--"+name {
-			return arg
+			return arg, true
 		}
+	}
+	return "", false
+}
+
+// setting returns a text setting of the node, or "".
+func (u *unit) setting(name string) string {
+	if value, found := u.flag(name); found {
+		return value
 	}
 
 	inFile, _ := entriesOf(readWithin(packagedDir, config.SettingsFile))[name].(string)

@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/shell"
 )
 
 // create begins a site. Its authority is the one at a given path, or the one in its directory, or new.
@@ -195,10 +196,7 @@ func certificateOf(key crypto.Signer, all []*x509.Certificate) *x509.Certificate
 // explainRestore comes before the first start of a site that may take the place of another.
 func (s *site) explainRestore(r *Request) {
 	if s.report.Created && !r.Existing && (r.Authority != "" || files.Exists(s.path(authorityFile))) {
-		s.step("To restore a backup, do not deploy yet: that starts an empty cluster. Copy the files as shown below,\n"+
-			"put the backup on each member, and run this there as root:",
-			"chown -R foxmq: /etc/foxmq",
-			// Root opens the file, since the service's user cannot enter a home directory.
-			"runuser -u foxmq -- foxmq restore --new-cluster - /etc/foxmq --data-dir /var/lib/foxmq <BACKUP")
+		s.step("To restore a backup, do not deploy: that starts an empty cluster. Run this instead:",
+			"foxmq restore BACKUP "+shell.QuotePath(s.Dir))
 	}
 }

@@ -82,6 +82,10 @@ func Prepare(ctx context.Context, cfg Config, dryRun bool) (*Deliveries, error) 
 		}
 	}
 
+	if err := checkNotRestoring(cfg.Dir); err != nil {
+		return nil, err
+	}
+
 	s, err := plan(ctx, cfg, &Request{}, false)
 	if err != nil {
 		return nil, err

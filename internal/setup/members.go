@@ -16,7 +16,10 @@ import (
 // planMembers drafts the members' books and keys.
 func (s *site) planMembers(named *selection, c *cluster) error {
 	if s.report.Created && !named.hosts[0].Existing {
-		return s.found(named)
+		return s.found(named, func(index int, _ string) string { return addressbook.KeyFile(index) })
+	}
+	if s.renewal.Keys {
+		return s.foundAgain()
 	}
 
 	for i, h := range named.hosts {
@@ -42,10 +45,10 @@ func (s *site) planMembers(named *selection, c *cluster) error {
 }
 
 // found drafts the address book and the keys of a new cluster.
-func (s *site) found(named *selection) error {
+func (s *site) found(named *selection, keyFile func(index int, fingerprint string) string) error {
 	book := &addressbook.Book{}
 	for i, h := range named.hosts {
-		key, err := s.giveKey(h, named.key(i), func(string) string { return addressbook.KeyFile(i) })
+		key, err := s.giveKey(h, named.key(i), func(fingerprint string) string { return keyFile(i, fingerprint) })
 		if err != nil {
 			return err
 		}
@@ -149,6 +152,9 @@ func (s *site) runsInSite(h *host, key string) bool { return s.draft.has(h.file(
 
 // HistoryFile returns the name of the file that a member writes when it first runs with a key.
 func HistoryFile(fingerprint string) string { return "history_" + fingerprint + ".toml" }
+
+// KeyFile returns a name for a key that cannot overwrite another one on its host.
+func KeyFile(fingerprint string) string { return "key_" + fingerprint + ".pem" }
 
 func (s *site) deliver(h *host) {
 	for _, name := range []string{config.AddressBookFile, h.KeyFile} {

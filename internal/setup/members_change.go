@@ -75,9 +75,8 @@ func (s *site) prepareNewcomer(h *host, given *ecdsa.PublicKey, c *cluster) erro
 		return fmt.Errorf("--public-key: a member has the key for %s already; make a new one", h.Name)
 	}
 
-	// With its own file name, the new key cannot overwrite the one that the host runs with.
 	s.deliver(h)
-	key, err := s.giveKey(h, given, func(fingerprint string) string { return "key_" + fingerprint + ".pem" })
+	key, err := s.giveKey(h, given, KeyFile)
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,7 @@ type Config struct {
 
 	isLocked bool     // Run has the lock of the site
 	usedKeys []string // the fingerprints of the keys with which deploy knows their hosts to have run
+	renewal  Renewal
 }
 
 // Report says what a run has done, and what is left to the operator.
@@ -198,6 +199,7 @@ func plan(ctx context.Context, cfg Config, request *Request, fresh bool) (*site,
 	if err != nil {
 		return nil, err
 	}
+	s.dropInvitations()
 	s.explainRevocations(ctx, named.removed, cluster)
 	s.decideRequireTrust(cluster)
 	if err := s.renameInTrust(named.renamed); err != nil {

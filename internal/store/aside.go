@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
@@ -17,6 +18,9 @@ const asideMark = "aside-"
 
 // AsideTime is the layout of the time that follows.
 const AsideTime = "20060102T150405.000"
+
+// AsideName returns the name of a subdirectory with the data that was set aside at a time.
+func AsideName(at time.Time) string { return asideMark + at.UTC().Format(AsideTime) }
 
 // maxAside is how many set-aside directories are kept. The first and the last one that the node used
 // as a cluster member are kept in addition.
@@ -62,6 +66,9 @@ var contents = []string{
 	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch,
 	nameInstall, nameBounded, nameBackupIndex, HistoryDir, IdentityFile, nameVersion,
 }
+
+// Contents returns the names of a store's files, in the order in which they may be moved away.
+func Contents() []string { return slices.Clone(contents) }
 
 // moveContents moves a store's files to a new directory within the data directory.
 func moveContents(dir, aside string) error {

@@ -106,12 +106,11 @@ func (r *Replacement) keep(replaced string) (aside string, err error) {
 	if !exists(replaced) || os.Remove(replaced) == nil { // Remove succeeds only if the directory is empty
 		return "", nil
 	}
-	within := filepath.Join(r.dir, asideMark)
-	aside = within + time.Now().UTC().Format(AsideTime)
+	aside = filepath.Join(r.dir, AsideName(time.Now()))
 	if err := os.Rename(replaced, aside); err != nil {
 		return "", err
 	}
-	return aside, pruneAside(within)
+	return aside, pruneAside(filepath.Join(r.dir, asideMark))
 }
 
 // Close ends the Replacement, and removes unfinished contents.

@@ -70,6 +70,14 @@ func TestSetupWithTrust(t *testing.T) {
 	newSandbox(t, "setup-trust")
 }
 
+// TestRestoreOfASite restores on the same and on empty hosts, after changes of members, and on a new site.
+func TestRestoreOfASite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts clusters")
+	}
+	t.Log(newSandbox(t, "restore-site").transcript())
+}
+
 // TestBrokenPagesFail makes sure that TestPages notices each way in which a page can be wrong.
 func TestBrokenPagesFail(t *testing.T) {
 	if testing.Short() {

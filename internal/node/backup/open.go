@@ -52,8 +52,8 @@ type File struct {
 	// are set together with History.
 	HasMarks bool
 	Marks    []byte
-	// HasInvitations reports whether the records that were read include an invitation.
-	HasInvitations bool
+	// Invitations says for the ID of each invitation in the records that were read whether it is revoked.
+	Invitations map[string]bool
 	// OnRecord, if the caller sets it, is called with each record that is read.
 	OnRecord func(key, value []byte)
 	// Accept, if the caller sets it, is called when Restore has read the whole file. If it returns an
@@ -104,9 +104,10 @@ func Open(from io.Reader) (*File, error) {
 	}
 
 	f := &File{
-		HasHistory: v == versionHistory,
-		Now:        time.Now,
-		in:         bufio.NewReaderSize(codec.NewChunkReader(from), 64<<10),
+		HasHistory:  v == versionHistory,
+		Invitations: map[string]bool{},
+		Now:         time.Now,
+		in:          bufio.NewReaderSize(codec.NewChunkReader(from), 64<<10),
 	}
 	if err := f.open(); err != nil {
 		return nil, err
@@ -214,7 +215,10 @@ func (f *File) each(use func(key, value []byte) error) error {
 		if f.trial != nil {
 			f.trial.Add(key, value)
 		}
-		f.HasInvitations = f.HasInvitations || admission.IsInvitation(key)
+		if admission.IsInvitation(key) {
+			invitation, revoked := admission.InvitationIn(value)
+			f.Invitations[invitation.String()] = revoked
+		}
 		if f.OnRecord != nil {
 			f.OnRecord(key, value)
 		}

@@ -13,6 +13,12 @@ func IsInvitation(key []byte) bool {
 	return len(key) > 2 && key[0] == record.KindMember && key[1] == record.SubkindInvitation
 }
 
+// InvitationIn returns the key in the value of an invitation's record, and whether it was revoked.
+func InvitationIn(value []byte) (key follower.Key, revoked bool) {
+	copy(key[:], value)
+	return key, len(value) > 0 && value[len(value)-1] != 0
+}
+
 func (v *invitation) AppendKey(dst []byte) []byte {
 	dst = append(dst, record.KindMember, record.SubkindInvitation)
 	return binary.BigEndian.AppendUint64(dst, v.Index)

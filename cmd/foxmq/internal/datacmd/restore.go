@@ -18,77 +18,102 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/booklist"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/deploy"
 	"github.com/foxmq/foxmq/internal/login/removed"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/node/trustvote"
+	"github.com/foxmq/foxmq/internal/setup"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/clock"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const restoreLong = `Restore a file written by foxmq backup into the data directory of a stopped node. FILE may be -,
-for standard input. The address book, the key and the data directory are found in the same way as by
-foxmq run.
+const restoreLong = `Restore a file written by foxmq backup. FILE may be -, for standard input. The whole backup is
+verified before anything is replaced, and the old data is kept aside. Cluster users and bans return
+to what they were, so repeat later removals, password changes and bans before clients connect.
 
-The whole backup is verified before anything is replaced, and the old contents of the data directory
-are kept. Message history that is already in the data directory is kept where it provably belongs to
-the restored stream. The command prints which data it leaves out. Cluster users and bans return to
-what they were, so repeat later removals, password changes and bans before clients connect.
+With SITE, the directory of foxmq setup, the command restores the whole cluster over ssh: it stops
+all nodes, gives the members the site's files and the backup, and starts all nodes. It asks before it
+replaces data. If the site has other members than the backup, they begin a new cluster from it.
+After an interruption, run it again.
 
-Verifying includes loading the state. If too little memory is free for that, the command says "not
-loaded", and goes on.
-
-A node of a running cluster needs no backup: it fetches everything from the others. If all nodes
-have lost their data, or to return to an earlier state, stop all nodes, restore the same FILE on
-each, and start them.
+With CONFIG_DIR, it restores one stopped node, whose address book, key and data directory are found
+as by foxmq run. Stop all nodes, restore the same FILE on each, and start them. A node of a running
+cluster needs no backup: it fetches everything from the others.
 
 --new-cluster restores the backup into a different cluster, of any size, with its own address book
-and keys. Restore the same FILE on each of its nodes before the first one starts. Clients keep their
-sessions.`
+and keys. Clients keep their sessions.`
+
+// restoreFlags are those of foxmq restore, other than a node's settings.
+type restoreFlags struct {
+	deploy.RestoreOptions
+	check      bool
+	ignoreData bool
+}
 
 // NewRestore returns the command foxmq restore.
-func NewRestore() *cobra.Command {
+func NewRestore(site Site) *cobra.Command {
 	var o foxmq.Options
 	settings := nodeconfig.Bind(&o)
-	var check, newCluster, oldRights bool
-	cmd := cmdline.NewCommand("restore FILE [CONFIG_DIR]", "Restore a backup on a stopped node")
+	cmd := cmdline.NewCommand("restore FILE [SITE|CONFIG_DIR]", "Restore a backup on a site's hosts, or on a stopped node")
 	cmd.Long = restoreLong
+
+	var f restoreFlags
+	flags := cmd.Flags()
+	for _, name := range nodeFlags {
+		flags.AddFlag(settings.Lookup(name))
+	}
+	flags.AddFlag(settings.Lookup("max-memory"))
+	flags.BoolVar(&f.check, "check", false, "only verify the backup, and show which cluster it comes from")
+	flags.BoolVar(&f.NewCluster, "new-cluster", false, "begin a new cluster from the backup, which may be of any other")
+	flags.BoolVar(&f.OldRights, "allow-old-rights", false,
+		"restore even if the backup gives a member more rights than trust.toml does")
+	flags.BoolVar(&f.ignoreData, deploy.IgnoreDataFlag, false, "replace the data also if it is of another cluster")
+	flags.Lookup(deploy.IgnoreDataFlag).Hidden = true // the restore of a site has asked the operator
+	flags.AddFlagSet(site.Flags())
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		toSite := len(args) > 1 && setup.IsSite(args[1])
+		if err := checkRestoreFlags(cmd, site, toSite); err != nil {
+			return err
+		}
 		in, err := cmdline.OpenInput(cmd.InOrStdin(), args[0])
 		if err != nil {
 			return err
 		}
 		defer in.Close()
+
+		if toSite && !f.check {
+			return restoreSite(cmd, site, args, in, f.RestoreOptions, o.MaxMemory)
+		}
+
 		b, err := backup.Open(in)
 		switch {
 		case err != nil:
-		case check:
+		case f.check:
 			err = checkBackup(cmd, b, o.MaxMemory)
 		default:
 			if err := nodeconfig.Complete(&o, settings, args[1:]); err != nil {
 				return err
 			}
-			err = restore(cmd, &o, b, newCluster, oldRights)
+			err = restore(cmd, &o, b, f)
 		}
-		if err != nil {
-			return fmt.Errorf("restore %s: %w", args[0], hintOnUnloadable(err))
-		}
-		return nil
+		return aboutBackup(args[0], err)
 	}
-	for _, name := range []string{"secret-key-file", "secret-key", "data-dir", "max-memory"} {
-		cmd.Flags().AddFlag(settings.Lookup(name))
-	}
-	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup, and show which cluster it comes from")
-	cmd.Flags().BoolVar(&newCluster, "new-cluster", false,
-		"restore the backup of another cluster on the nodes of this address book")
-	cmd.Flags().BoolVar(&oldRights, "allow-old-rights", false,
-		"restore even if the backup gives a member more rights than trust.toml does")
 	return cmd
 }
 
-// checkBackup verifies a whole backup, and prints the members of its cluster.
-func checkBackup(cmd *cobra.Command, b *backup.File, maxMemory int) error {
+// aboutBackup adds a backup's name to an error, if there is one.
+func aboutBackup(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("restore %s: %w", name, hintOnUnloadable(err))
+}
+
+// verifyBackup reads a whole backup, and loads its state if there is room for that.
+func verifyBackup(cmd *cobra.Command, b *backup.File, maxMemory int) error {
 	b.PrepareLoad(roomToLoad(maxMemory))
 	if err := whileReading(cmd, b, b.Check); err != nil {
 		return err
@@ -98,11 +123,19 @@ func checkBackup(cmd *cobra.Command, b *backup.File, maxMemory int) error {
 		return err
 	}
 
-	out := cmd.OutOrStdout()
-	fmt.Fprintln(out, "valid:", describeBackup(b))
+	fmt.Fprintln(cmd.OutOrStdout(), "valid:", describeBackup(b))
 	noteUnlessLoaded(cmd.ErrOrStderr(), loaded)
+	return nil
+}
+
+// checkBackup verifies a whole backup, and prints the members of its cluster.
+func checkBackup(cmd *cobra.Command, b *backup.File, maxMemory int) error {
+	if err := verifyBackup(cmd, b, maxMemory); err != nil {
+		return err
+	}
+
 	describeSaved(cmd.ErrOrStderr(), b)
-	t := output.NewTable(out, "NODE\tADDRESS\tKEY")
+	t := output.NewTable(cmd.OutOrStdout(), "NODE\tADDRESS\tKEY")
 	list := b.List
 
 	// The first member list has no addresses, but the address book that the cluster was founded
@@ -121,9 +154,32 @@ func whileReading(cmd *cobra.Command, b *backup.File, read func() error) error {
 	return output.WithProgress(cmd.ErrOrStderr(), func() string { return "reading, " + b.Progress() }, read)
 }
 
+// identifyWithoutData returns the member that a node is by its address book and key alone.
+func identifyWithoutData(o foxmq.Options) (*identity.Identity, error) {
+	dataDir := o.DataDir
+	o.DataDir = deploy.NoData(dataDir)
+	id, err := nodeconfig.LoadIdentity(&o, true)
+	if err != nil {
+		return nil, err
+	}
+	if id.Alone || dataDir == "" {
+		return nil, fmt.Errorf("--%s needs an address book and --data-dir", deploy.IgnoreDataFlag)
+	}
+
+	id.DataDir = dataDir
+	return id, nil
+}
+
+func identify(o *foxmq.Options, ignoreData bool) (*identity.Identity, error) {
+	if ignoreData {
+		return identifyWithoutData(*o)
+	}
+	return nodeconfig.LoadIdentity(o, false)
+}
+
 // restore replaces the node's stored data with a backup.
-func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, oldRights bool) error {
-	id, err := nodeconfig.LoadIdentity(o, false)
+func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, f restoreFlags) error {
+	id, err := identify(o, f.ignoreData)
 	if err != nil {
 		return err
 	}
@@ -132,7 +188,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 			"restore it on the members; their followers then fetch the state from them")
 	}
 
-	newCluster, err = startsNewCluster(id, b, newCluster)
+	newCluster, err := startsNewCluster(id, b, f.NewCluster)
 	if err != nil {
 		return err
 	}
@@ -141,7 +197,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	b.PrepareLoad(roomToLoad(o.MaxMemory))
 	b.Accept = func() (err error) {
 		loaded, err = b.Load(cmd.Context())
-		if err != nil || newCluster || oldRights {
+		if err != nil || newCluster || f.OldRights {
 			return err
 		}
 		return checkRevivedMembers(o.Dir, b)
@@ -186,7 +242,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 			"log in again, and old passwords work; keep clients away from all nodes until you have repeated these changes")
 	fmt.Fprintln(cmd.ErrOrStderr(), "left out: the packet IDs that subscribers at QoS 2 still hold; "+
 		"let these connect once with a clean start, or they may drop new messages")
-	if b.HasInvitations && !newCluster && !slices.ContainsFunc(id.RevokedFiles(), files.Exists) {
+	if len(b.Invitations) > 0 && !newCluster && !slices.ContainsFunc(id.RevokedFiles(), files.Exists) {
 		output.Warn(cmd.ErrOrStderr(),
 			"this node knows of no revoked invitation; if you have revoked one since the backup, "+
 				"check foxmq invite list after the start, and repeat foxmq invite revoke")

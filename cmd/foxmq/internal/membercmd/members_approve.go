@@ -1,7 +1,6 @@
 package membercmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -105,15 +104,11 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 		reportLeaving(cmd, present, next, false)
 	}
 
-	canAsk := output.IsTerminal(cmd.InOrStdin()) && output.IsTerminal(cmd.ErrOrStderr())
-	if len(leaving) == 0 || c.dryRun || c.yes || !canAsk {
+	if len(leaving) == 0 || c.dryRun || c.yes || !output.CanAsk(cmd.InOrStdin(), cmd.ErrOrStderr()) {
 		return forecast, nil
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "This erases the private key of %s for good. Go on? [y/N] ",
-		membership.Name(leaving))
-	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // end of input counts as no
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	if answer != "y" && answer != "yes" {
+	question := "This erases the private key of " + membership.Name(leaving) + " for good. Go on?"
+	if !output.Ask(cmd.InOrStdin(), cmd.ErrOrStderr(), question) {
 		return nil, hint.With(errors.New("not confirmed; nothing was changed"), "answer y, or give --yes")
 	}
 	return c.check(cmd, present, next) // checked again, because members may have failed while the user was answering

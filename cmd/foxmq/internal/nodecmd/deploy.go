@@ -62,20 +62,25 @@ func NewDeploy() *cobra.Command {
 			return exit.Usagef("--timeout: want a time such as 3m")
 		}
 
-		cfg.Dial = deploy.SSH(*user)
-		cfg.DialAtOnce = dialAtOnce
-		if output.IsTerminal(cmd.InOrStdin()) {
-			cfg.DialAtOnce = 1 // ssh may ask questions
-		}
+		connect(cmd, &cfg, *user)
 		return runDeploy(cmd, args[0], cfg)
 	}
 	return cmd
 }
 
-func runDeploy(cmd *cobra.Command, dir string, cfg deploy.Config) error {
+// connect gives a run its ssh and its output.
+func connect(cmd *cobra.Command, cfg *deploy.Config, user string) {
+	cfg.Dial = deploy.SSH(user)
+	cfg.DialAtOnce = dialAtOnce
+	if output.IsTerminal(cmd.InOrStdin()) {
+		cfg.DialAtOnce = 1 // ssh may ask questions
+	}
+
 	cfg.Say = func(text string) { fmt.Fprintln(cmd.OutOrStdout(), escapeNote(text)) }
 	cfg.Warn = func(text string) { output.Warn(cmd.ErrOrStderr(), escapeNote(text)) }
+}
 
+func runDeploy(cmd *cobra.Command, dir string, cfg deploy.Config) error {
 	site, err := setup.Prepare(cmd.Context(), siteConfig(dir), cfg.DryRun)
 	if err != nil {
 		return err
