@@ -168,13 +168,15 @@ var examples = map[string][]string{
 	"trust draft": {"foxmq trust draft --administrators 0,1 --failover 2,3 >trust.toml"},
 	"trust try":   {"foxmq trust try trust.toml"},
 
-	"level":      {"foxmq level", "foxmq level --without 3 --admin-addr a:9883"},
-	"set-time":   {"foxmq set-time"},
-	"drain":      {"foxmq drain --admin-addr a:9883", "foxmq drain --admin-addr a:9883 --undo"},
-	"rebalance":  {"foxmq rebalance --admin-addr a:9883 --dry-run"},
-	"found":      {"foxmq found --admin-addr a:9883"},
-	"backup":     {"foxmq backup monday.backup", "foxmq backup monday.backup --history"},
-	"restore":    {"foxmq restore monday.backup --check", "foxmq restore monday.backup foxmq.d"},
+	"level":     {"foxmq level", "foxmq level --without 3 --admin-addr a:9883"},
+	"set-time":  {"foxmq set-time"},
+	"drain":     {"foxmq drain --admin-addr a:9883", "foxmq drain --admin-addr a:9883 --undo"},
+	"rebalance": {"foxmq rebalance --admin-addr a:9883 --dry-run"},
+	"found":     {"foxmq found --admin-addr a:9883"},
+	"backup":    {"foxmq backup monday.backup", "foxmq backup monday.backup --history"},
+	"restore": {
+		"foxmq restore monday.backup --check", "foxmq restore monday.backup site", "foxmq restore monday.backup foxmq.d",
+	},
 	"log verify": {"foxmq log verify foxmq.d/data/0"},
 	"log repair": {"foxmq log repair foxmq.d/data/0"},
 

@@ -21,7 +21,7 @@ func TestNewSiteKeepsAnAuthority(t *testing.T) {
 	named.refuse(Request{Hosts: []string{"e"}, Authority: old.path("hosts/a/tls.pem")}, "not one of an authority")
 	named.refuse(Request{Hosts: []string{"e"}, Authority: old.path("hosts/a/key_0.pem")}, "belongs to no certificate")
 	named.refuse(Request{Hosts: []string{"e"}, Authority: old.path(CAFile)}, "no PEM block")
-	named.run(Request{Hosts: []string{"e"}, Authority: old.Dir}, "do not deploy yet", "chown -R foxmq:", "<BACKUP")
+	named.run(Request{Hosts: []string{"e"}, Authority: old.Dir}, "do not deploy", "foxmq restore BACKUP ")
 	named.run(Request{Hosts: []string{"e"}, Authority: old.path(authorityFile)})
 	named.refuse(Request{Authority: old.path("hosts/a/key_0.pem")}, "another authority")
 

@@ -70,12 +70,17 @@ func TestSetupWithTrust(t *testing.T) {
 	newSandbox(t, "setup-trust")
 }
 
-// TestRestoreOfASite restores on the same and on empty hosts, after changes of members, and on a new site.
+// TestRestoreOfASite restores on the same and on empty hosts, after changes of members, and with a new site.
 func TestRestoreOfASite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts clusters")
 	}
-	t.Log(newSandbox(t, "restore-site").transcript())
+	for _, script := range []string{"restore-own", "restore-members", "restore-new"} {
+		t.Run(script, func(t *testing.T) {
+			t.Parallel()
+			newSandbox(t, script)
+		})
+	}
 }
 
 // TestBrokenPagesFail makes sure that TestPages notices each way in which a page can be wrong.

@@ -1,5 +1,11 @@
 # shellcheck shell=bash
 . /run/testdata/lib/node.sh
+. /run/testdata/lib/site.sh
+
+new_site() {
+  service_machines a
+  foxmq setup site a
+}
 
 new_machine() {
   mv foxmq.d old.d

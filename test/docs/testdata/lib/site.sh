@@ -53,7 +53,7 @@ refused() {
   local said
   if said=$("${@:2}" 2>&1); then return 1; fi
   echo "$said"
-  grep -qi "$1" <<<"$said"
+  grep -qie "$1" <<<"$said"
 }
 
 # change_members FLAG...: runs setup, and then the command that it prints.
