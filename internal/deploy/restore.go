@@ -233,7 +233,7 @@ func (r *restore) planMembers() (err error) {
 		}
 	}
 
-	// No secret leaves before all hosts are known to be unedited.
+	// No secret leaves before all hosts are known to be unedited, and this copy to be the newest.
 	for _, h := range r.members() {
 		if _, found := h.Files[config.TrustFile]; r.backup.Rules.Restricts() && !found {
 			return ErrNoRules
@@ -243,10 +243,12 @@ func (r *restore) planMembers() (err error) {
 		}
 		h.change.Keys = r.keysFor(h, book)
 	}
-	if err := r.each(r.members(), 1, r.planConfiguration); err != nil {
+	err = r.each(r.members(), 1, r.planConfiguration)
+	if err := errors.Join(err, r.checkCopy()); err != nil {
 		return err
 	}
 
+	defer r.warnOnce()
 	return r.eachMember(func(h *host) error {
 		h.action = start
 		h.change.Idle = true // the usual check would judge the data that goes
@@ -307,7 +309,7 @@ func (r *restore) replaceData() error {
 	options := RestoreOptions{NewCluster: r.book == nil, OldRights: r.OldRights}
 	err = r.eachMember(func(h *host) error {
 		answer, err := h.step(restoreRequest{Step: stepReplace, Options: options})
-		h.warnings = append(h.warnings, adviceIn(answer.Said)...)
+		h.warnings = adviceIn(answer.Said)
 		return err
 	})
 	r.warnOnce()

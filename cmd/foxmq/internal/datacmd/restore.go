@@ -72,6 +72,7 @@ func NewRestore(site Site) *cobra.Command {
 	flags.BoolVar(&f.ignoreData, deploy.IgnoreDataFlag, false, "replace the data also if it is of another cluster")
 	flags.Lookup(deploy.IgnoreDataFlag).Hidden = true // the restore of a site has asked the operator
 	flags.AddFlagSet(site.Flags())
+	cmdline.AllowBare(cmd, "overwrite", deploy.AllHosts)
 
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		toSite := len(args) > 1 && setup.IsSite(args[1])

@@ -29,7 +29,7 @@ type SiteRestore struct {
 func NewSiteRestore() *SiteRestore {
 	s := &SiteRestore{flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
 	s.flags.BoolVarP(&s.yes, "yes", "y", false, "for a site: do not ask before data is replaced")
-	s.flags.StringSliceVar(&s.cfg.Overwrite, "overwrite", nil, "for a site: replace edited or newer files on these `hosts`")
+	s.flags.StringSliceVar(&s.cfg.Overwrite, "overwrite", nil, "for a site: as in foxmq deploy, on these `hosts`")
 	s.flags.DurationVar(&s.cfg.Timeout, "timeout", 3*time.Minute, "for a site: how long a node may take to become ready")
 	s.flags.StringVar(&s.user, "user", "", "for a site: log in with this `name` (default: as ssh is configured)")
 	return s
