@@ -24,6 +24,8 @@ func addCommands(root *cobra.Command) {
 		nodecmd.NewSetup(),
 		nodecmd.NewDeploy(),
 		nodecmd.NewDeployHost(),
+		nodecmd.NewUpgrade(),
+		nodecmd.NewUpgradeHost(),
 		nodecmd.NewRun(),
 		nodecmd.NewCheck(),
 		nodecmd.NewImport(clientcmd.NewImportRetained()),

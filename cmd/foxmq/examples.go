@@ -26,7 +26,8 @@ var examples = map[string][]string{
 		". site/env",
 		"foxmq status",
 	},
-	"deploy": {"foxmq deploy site --dry-run", "foxmq deploy site", "foxmq deploy site c"},
+	"deploy":  {"foxmq deploy site --dry-run", "foxmq deploy site", "foxmq deploy site c"},
+	"upgrade": {"foxmq upgrade site foxmq.deb", "foxmq upgrade site foxmq-arm64.rpm e f"},
 	"run": {
 		"foxmq run --allow-anonymous-login",
 		"foxmq run /etc/foxmq --mqtts --websockets",

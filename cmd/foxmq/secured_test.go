@@ -120,8 +120,8 @@ var needNoRow = []string{
 	"log repair", "log verify", "members recover", "receipt verify", "restore",
 	"token add", "token generate", "token list", "token remove", "user generate", "version",
 	"run", "dev", // they start nodes
-	"setup",                 // its own tests use the secured nodes that it configures
-	"deploy", "deploy-host", // test/docs and test/install run them against secured nodes
+	"setup",                                            // its own tests use the secured nodes that it configures
+	"deploy", "deploy-host", "upgrade", "upgrade-host", // test/docs and test/install run them against secured nodes
 }
 
 func TestEveryCommandHasASecuredRow(t *testing.T) {

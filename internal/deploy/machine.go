@@ -38,6 +38,10 @@ type Machine struct {
 	Scratch string // a directory in memory that only root may change, for the files to check
 	Service Service
 	Data    Data
+
+	// Installer is nil unless the host's side serves an upgrade. Whoever may only deploy must not
+	// install programs, since root runs these.
+	Installer Installer
 }
 
 // Service runs a host's node.
@@ -95,9 +99,12 @@ type session struct {
 	record record
 	change *change  // set once it has passed the check
 	backup *os.File // as far as a restore has sent it
+
+	upgrade upgradeState
 }
 
 func (s *session) close() {
+	s.endUpgrade()
 	if s.backup != nil {
 		_ = s.backup.Close()
 	}
@@ -147,6 +154,8 @@ func (s *session) handle(ctx context.Context, req request, r *reply) (err error)
 	case req.Op == opOutline && len(req.Names) == 1:
 		r.Outline, err = s.outline(req.Names[0])
 		return err
+	case req.Op == opUpgrade && req.Upgrade != nil && s.Installer != nil:
+		return s.handleUpgrade(ctx, req.Upgrade, &r.Upgrade)
 	case req.Op == opRestore && req.Restore != nil && s.Data != nil:
 		return s.handleRestore(ctx, req.Restore, &r.Restore)
 	case req.Op == opPropose && req.Change != nil:

@@ -46,6 +46,7 @@ const (
 	opFinish  = "finish"  // keep the change
 	opUndo    = "undo"    // put the earlier files back
 
+	opUpgrade = "upgrade" // take one step of an upgrade
 	opRestore = "restore" // take one step of a restore
 )
 
@@ -55,6 +56,7 @@ type request struct {
 	Names  []string `json:",omitempty"` // for opLook and opOutline
 	Change *change  `json:",omitempty"` // for opPropose
 
+	Upgrade *upgradeRequest `json:",omitempty"`
 	Restore *restoreRequest `json:",omitempty"`
 }
 
@@ -91,6 +93,7 @@ type reply struct {
 	PutBack  []string // the files that an undo has restored or removed
 	Revived  []string
 
+	Upgrade upgradeReply `json:",omitzero"`
 	Restore restoreReply `json:",omitzero"`
 }
 

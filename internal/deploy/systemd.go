@@ -83,17 +83,23 @@ func ServiceUser(ctx context.Context) (uid int, groups []int, _ error) {
 
 // Check implements Service.
 func (s *systemd) Check(ctx context.Context, dir string) ([]string, error) {
+	warnings, err := s.check(ctx, s.program, dir)
+	if err != nil {
+		return nil, errors.New("foxmq check refuses the new files:" + quoteLog(err.Error()))
+	}
+	return warnings, nil
+}
+
+// check runs foxmq check of any program as the service would run it. The error has its output.
+func (s *systemd) check(ctx context.Context, program, dir string) ([]string, error) {
 	args := slices.Concat([]string{"check"}, relocate(s.args, dir))
-	cmd := exec.CommandContext(ctx, s.program, args...)
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = relocate(s.env, dir)
 	cmd.Dir = s.workingDir
 	runAs(cmd, s.owner, s.groups)
 
 	said, err := runProgram(cmd)
-	if err != nil {
-		return nil, errors.New("foxmq check refuses the new files:" + quoteLog(err.Error()))
-	}
-	return warningsIn(said), nil
+	return warningsIn(said), err
 }
 
 // usualInASite finds the warnings that need no action. Setup reports a move until all members know it.
@@ -170,11 +176,20 @@ func (s *systemd) Node(ctx context.Context, token string) Node {
 
 // Spare implements Service.
 func (s *systemd) Spare(ctx context.Context, token string) (inspect.Spare, error) {
+	client, err := s.client(token)
+	if err != nil {
+		return inspect.Spare{}, err
+	}
+	return client.Spare(ctx)
+}
+
+// client returns a client of the node's admin listener.
+func (s *systemd) client(token string) (*apiclient.Client, error) {
 	addr := s.adminAddr()
 	if addr == "off" {
-		return inspect.Spare{}, errors.New("it has no admin listener")
+		return nil, errors.New("it has no admin listener")
 	}
-	return localClient(addr, cmp.Or(s.setting("admin-token"), token)).Spare(ctx)
+	return localClient(addr, cmp.Or(s.setting("admin-token"), token)), nil
 }
 
 // adminAddr returns the address of the node's admin listener, or "off".
