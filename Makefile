@@ -210,7 +210,7 @@ compile-packaging:
 test-memory: image ## four containers of 512 MB, filled in each way, killed, restarted and emptied
 	$(GO) test -vet=off -count=1 -timeout 60m -v ./test/docker -image foxmq:latest
 
-test-install: ## go get and go install of this commit; the .deb on four empty Debian machines: installed, upgraded, removed
+test-install: ## go get and go install of this commit; the .deb on empty Debian machines: installed, removed, upgraded from 0.6.0
 	$(GO) mod download
 	$(GO) test -vet=off -count=1 -timeout 20m ./test/outside
 	sh test/install/debian.sh

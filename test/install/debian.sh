@@ -1,7 +1,8 @@
 #!/bin/sh
 # Six empty Debian machines, which are containers with systemd and sshd: four members, a follower, and the operator's computer.
 # The .deb is installed there as its user would do it, deployed to (deploy.sh), upgraded, removed and purged.
-# Needs docker, mmdebstrap, and a mirror of Debian.
+# Then they begin again with release 0.6.0, which foxmq upgrade replaces (upgrade.sh), and lose their disks (restore.sh).
+# Needs docker, mmdebstrap, a mirror of Debian, and the repository's history.
 set -eu
 cd "$(dirname "$0")/../.."
 for tool in docker mmdebstrap; do
@@ -42,6 +43,9 @@ TMPDIR=/dev/shm mmdebstrap --quiet --variant=apt --include=systemd-sysv,rsync,op
 debian=$!
 arch=$(dpkg --print-architecture)
 for version in v1.0.0 v1.0.1; do make release -s VERSION=$version TARGETS=linux/"$arch" DIST="$work"; done
+mkdir "$work/0.6.0"
+git archive "$(sed -n 's/^0.6.0 //p' test/kit/cluster/releases.txt)" | tar -xC "$work/0.6.0"
+make release -s -C "$work/0.6.0" VERSION=0.6.0 TARGETS=linux/"$arch" DIST="$work"
 wait $debian
 docker import -c 'CMD ["/sbin/init"]' "$work/debian.tar" $name >/dev/null
 docker network create --subnet $net.0/24 $name >/dev/null
@@ -91,4 +95,10 @@ on 3 systemctl enable --now foxmq
 healthy 3
 quietly on 3 apt purge -y foxmq
 for dir in /etc/foxmq /var/lib/foxmq; do ! on 3 test -e $dir || fail "purge leaves $dir"; done
+
+# shellcheck source=test/install/upgrade.sh
+. test/install/upgrade.sh
+# shellcheck source=test/install/restore.sh
+. test/install/restore.sh
+has_all_acknowledged
 echo "done"
