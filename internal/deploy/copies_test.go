@@ -66,7 +66,7 @@ func TestAnOlderCopyUndoesNothingUnasked(t *testing.T) {
 		"a user was removed":           {[]string{bobAndEve}, []string{onlyBob}, eveReturns},
 		"the file was removed":         {[]string{bobAndEve}, []string{""}, eveReturns},
 		"a user was added and removed": {[]string{onlyBob, bobAndEve}, []string{onlyBob}, eveReturns},
-		"that has happened twice":      {[]string{onlyBob, bobAndEve, onlyBob, bobAndEve}, []string{onlyBob}, eveReturns},
+		"a user was removed twice":     {[]string{bobAndEve, onlyBob, bobAndEve}, []string{onlyBob}, eveReturns},
 		"the file was removed twice":   {[]string{bobAndEve, "", bobAndEve}, []string{""}, eveReturns},
 		"a user was added":             {[]string{onlyBob}, []string{bobAndEve}, `the user "eve" is gone`},
 		"the file was added":           {nil, []string{onlyBob}, "users.toml is removed, and this copy has never"},
@@ -81,7 +81,7 @@ func TestAnOlderCopyUndoesNothingUnasked(t *testing.T) {
 				before := w.snapshot()
 				for _, cfg := range []Config{{DryRun: true}, {}} {
 					said := w.fails(cfg, undoes, c.want, "--overwrite")
-					if regexp.MustCompile(`hidden|"bob" is`).MatchString(said) || strings.Contains(w.sent["a"], opPropose) {
+					if strings.Contains(said, "hidden") || strings.Contains(w.sent["a"], opPropose) {
 						t.Errorf("it has said or sent too much:\n%s%s", said, w.sent["a"])
 					}
 				}

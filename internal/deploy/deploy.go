@@ -3,6 +3,9 @@
 // The operator's side decides everything: it plans for all hosts (plan.go, quorum.go), and then acts
 // (rollout.go). Over ssh, it talks to the host's own foxmq (protocol.go). That side (machine.go) has the
 // lock and the record, checks and writes the files, and commands the service (systemd.go).
+//
+// The plan also guards against an older copy of the site (copies.go, past.go), and prepares first starts
+// (founding.go, reach.go, probe.go).
 package deploy
 
 import (
@@ -12,13 +15,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/setup"
-	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -48,6 +51,8 @@ type run struct {
 	Config
 	site  *setup.Deliveries
 	hosts []*host
+
+	hasNewBook bool // the founders' address book is not the site's, or moves were pending
 }
 
 // Run deploys a site. It changes nothing unless the plan is sound for all hosts that it reaches. It goes
@@ -151,9 +156,10 @@ func (r *run) included() []*host { return r.where(func(h *host) bool { return h.
 
 func (r *run) plan(ctx context.Context) error {
 	r.Say("asking " + namesOf(r.hosts))
-	if err := r.each(r.hosts, r.DialAtOnce, func(h *host) error { return r.look(ctx, h) }); err != nil {
+	if err := r.lookAtAll(ctx); err != nil {
 		return err
 	}
+	r.planFounding()
 
 	// No secret leaves before all hosts are known to be unedited, and this copy to be the newest.
 	err := r.each(r.included(), 1, r.compare)
@@ -161,10 +167,14 @@ func (r *run) plan(ctx context.Context) error {
 		return err
 	}
 	err = r.each(r.included(), len(r.hosts), (*host).propose)
+	if err == nil {
+		r.probe()
+	}
 	r.warnOnce()
 	if err != nil {
 		return err
 	}
+	r.noteMissingFounders()
 
 	for _, h := range r.included() {
 		r.Say(h.Name + ": " + h.describePlan())
@@ -177,6 +187,20 @@ func (r *run) plan(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// lookAtAll names a host that is left out at once, since the run may take minutes.
+func (r *run) lookAtAll(ctx context.Context) error {
+	var warning sync.Mutex
+	return r.each(r.hosts, r.DialAtOnce, func(h *host) error {
+		err := r.look(ctx, h)
+		if h.leftOut != nil {
+			warning.Lock()
+			defer warning.Unlock()
+			r.Warn(fmt.Sprintf("going on without %s: %v", h.Name, h.leftOut))
+		}
+		return err
+	})
 }
 
 // look leaves out a host that it cannot reach, or that has no service to command.
@@ -216,6 +240,8 @@ func (r *run) compare(h *host) error {
 		return nil
 	case err != nil: // it goes on with its present key, and must not miss a revoked right
 		h.warnings = append(h.warnings, fmt.Sprintf("keeps its key: %v; %s", err, hint.Of(err)))
+	default:
+		h.correctBook()
 	}
 	return h.planFiles(r.site.Authority)
 }
@@ -239,7 +265,7 @@ func (h *host) propose() error {
 // warnOfDropped names the files that have left the site, but that were or may have been copied by hand.
 func (r *run) warnOfDropped() {
 	for _, d := range r.site.Hosts {
-		h := cmp.Or(container.Find(r.hosts, func(h *host) bool { return h.Delivery == d }), &host{})
+		h := cmp.Or(r.hostOf(d), &host{})
 		for _, name := range d.Dropped {
 			if h.remains(name) {
 				r.Warn(fmt.Sprintf("%s: %s has left the site; if it was copied by hand, remove it there", d.Name, name))

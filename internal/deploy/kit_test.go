@@ -23,6 +23,7 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/recovery"
 	"github.com/foxmq/foxmq/internal/setup"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -39,6 +40,8 @@ type world struct {
 	t    *testing.T
 	site setup.Deliveries
 	size int // of the cluster
+
+	apart bool // the members cannot found the cluster
 
 	mu     sync.Mutex
 	hosts  map[string]*fakeHost
@@ -60,6 +63,7 @@ type fakeHost struct {
 	frozen, noService    bool
 	settings             string // those with which it runs
 	readyAt              time.Time
+	network              Network
 	afterCheck           func()
 	spare                func() (inspect.Spare, error) // nil: always a yes
 }
@@ -254,7 +258,7 @@ func (s *tappedStream) Write(p []byte) (int, error) {
 }
 
 func (h *fakeHost) machine() *Machine {
-	return &Machine{Dir: h.dir, Scratch: filepath.Dir(h.dir), Service: h}
+	return &Machine{Dir: h.dir, Scratch: filepath.Dir(h.dir), Service: h, Network: h.network}
 }
 
 func (h *fakeHost) read(name string) string {
@@ -325,7 +329,7 @@ func (h *fakeHost) Restart(context.Context) (err error) {
 		h.outage = h.outage || ordered && !h.orders()
 		if !h.running {
 			err = errors.New("the service does not start")
-		} else if h.key != "" {
+		} else if h.key != "" && !h.apart {
 			h.write(setup.HistoryFile(h.key), "")
 		}
 	})
@@ -347,7 +351,8 @@ func (h *fakeHost) Stop(context.Context) error {
 }
 
 func (h *fakeHost) works() bool {
-	return h.running && !h.frozen && !time.Now().Before(h.readyAt) && !strings.Contains(h.settings, neverReady)
+	isHeld := h.apart || h.frozen || strings.Contains(h.settings, neverReady)
+	return h.running && !isHeld && !time.Now().Before(h.readyAt)
 }
 
 func (w *world) voters() (numbers []int) {
@@ -381,6 +386,9 @@ func (h *fakeHost) Node(context.Context, string) Node {
 
 	ready := h.works() && h.orders()
 	n := Node{Running: true, Ready: ready, Orders: ready, Votes: ready, Number: h.number, Reason: "it waits"}
+	if h.apart {
+		n.Reason = "waiting for the others" + recovery.AwaitsFounders
+	}
 	for i := range h.size {
 		n.Members = append(n.Members, i)
 	}

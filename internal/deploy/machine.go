@@ -17,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/setup"
+	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -38,6 +39,7 @@ type Machine struct {
 	Scratch string // a directory in memory that only root may change, for the files to check
 	Service Service
 	Data    Data
+	Network Network // nil: it takes no part in probes
 
 	// Installer is nil unless the host's side serves an upgrade. Whoever may only deploy must not
 	// install programs, since root runs these.
@@ -104,6 +106,7 @@ type session struct {
 }
 
 func (s *session) close() {
+	s.stopListening()
 	s.endUpgrade()
 	if s.backup != nil {
 		_ = s.backup.Close()
@@ -116,10 +119,20 @@ func (s *session) close() {
 	}
 }
 
+// stopListening frees the cluster port for the node.
+func (s *session) stopListening() {
+	if s.Network != nil {
+		s.Network.Close()
+	}
+}
+
 func (s *session) answer(ctx context.Context, req request) (r reply) {
 	ctx, cancel := context.WithTimeout(ctx, req.timeout())
 	defer cancel()
 
+	if req.Op != opProbe {
+		s.stopListening()
+	}
 	if err := s.handle(ctx, req, &r); err != nil {
 		r.Error = err.Error()
 		r.Hint = hint.Of(err)
@@ -160,7 +173,12 @@ func (s *session) handle(ctx context.Context, req request, r *reply) (err error)
 		return s.handleRestore(ctx, req.Restore, &r.Restore)
 	case req.Op == opPropose && req.Change != nil:
 		return s.propose(ctx, req.Change, r)
+	case req.Op == opProbe && s.Network != nil:
+		r.Targets, err = s.Network.Probe(ctx, req.Targets)
+		return err
 	case s.change == nil:
+	case req.Op == opListen && s.Network != nil:
+		return s.Network.Listen(ctx, s.newSettings())
 	case req.Op == opReload, req.Op == opRestart:
 		return s.apply(ctx, req.Op == opRestart)
 	case req.Op == opFinish:
@@ -237,6 +255,7 @@ func (s *session) look(names []string) (*hostFiles, error) {
 	// The check reports mistakes in these files.
 	keys, _ := fs.Glob(s.dir.FS(), "key_*.pem")
 	found.HasKey = len(keys) > 0
+	found.HasData = s.Data != nil && store.ShowsUse(s.Data.DataDir())
 	text, _ := s.dir.read(config.AddressBookFile)
 	if book, err := addressbook.Parse(config.AddressBookFile, text); err == nil {
 		for _, m := range book.Members {
@@ -300,6 +319,15 @@ func (s *session) propose(ctx context.Context, c *change, r *reply) (err error) 
 		s.change = c
 	}
 	return err
+}
+
+// newSettings returns the settings that the host has after the change.
+func (s *session) newSettings() []byte {
+	text, changes := s.change.contents()[config.SettingsFile]
+	if !changes {
+		text, _ = s.dir.read(config.SettingsFile) // look has read it
+	}
+	return text
 }
 
 func mayDeliver(name string) bool {

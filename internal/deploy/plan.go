@@ -42,6 +42,14 @@ type host struct {
 	warnings []string
 	leftOut  error // why the run goes on without it
 
+	founds        bool // it is a member of a cluster that was never founded
+	lacksFounders bool // it would wait for a member that is left out
+
+	isNew    bool // it was a newcomer during the plan
+	listens  bool // for probes
+	probed   map[*setup.Delivery]Target
+	isCutOff bool
+
 	mustBeReady bool // after its action
 	wasReady    bool // before its action
 
@@ -152,6 +160,8 @@ func (h *host) planKeys() error {
 
 	// Without a private key in the site, the host has made its own.
 	hasOther := hasBook && !isListed || lacksKey && h.files.HasKey
+	hasOtherKey := k.KeyFile != "" && !lacksKey && !k.Delivered && h.files.Digests[k.KeyFile] != setup.Digest(k.Key)
+	isOfEarlierSite := h.founds && hasBook && !isListed // whose first deploy has failed
 	switch {
 	case k.Delivered && !h.sendKey:
 		return hint.With(errors.New("it has lost its address book or key"),
@@ -159,16 +169,17 @@ func (h *host) planKeys() error {
 	case (k.Replace || hasOther) && !h.sendKey:
 		return hint.With(errors.New("the site has a key or address book that replaces its own"),
 			"if it has left its cluster, or its place in it, add --send-key %s", h.Name)
+	case isOfEarlierSite:
 	case hasBook && !isListed && h.node.Running && (h.node.Orders || !k.Joining):
 		return hint.With(errors.New("it still runs with another key and its address book"),
 			"approve the change of members, or stop the node; deploy replaces no current address book")
-	case k.KeyFile != "" && !lacksKey && !k.Delivered && h.files.Digests[k.KeyFile] != setup.Digest(k.Key):
+	case hasOtherKey:
 		return hint.With(fmt.Errorf("its %s is another key than the site's", k.KeyFile),
 			"deploy overwrites no key; move that file away on the host")
 	}
 
 	h.change.Keys = map[string][]byte{}
-	if lacksKey {
+	if lacksKey || hasOtherKey {
 		h.change.Keys[k.KeyFile] = k.Key
 	}
 	if k.Book != nil && (!hasBook || !isListed && !k.Delivered) {
@@ -197,7 +208,7 @@ func (h *host) planAction(settings []string) {
 	h.causes = slices.Compact(causes)
 
 	switch {
-	case !h.node.Running:
+	case !h.node.Running, h.founds: // founders serve nobody yet, so they start anew together
 		h.action = start
 	case len(h.causes) > 0:
 		h.action = restart

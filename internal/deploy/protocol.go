@@ -39,6 +39,8 @@ const (
 	opLook    = "look"    // take the lock, and describe the files and the node
 	opOutline = "outline" // describe a file's entries; release 0.6.0 refuses it
 	opPropose = "propose" // remember a change, and check it unless it is idle
+	opListen  = "listen"  // answer probes on the cluster port; release 0.6.0 refuses it
+	opProbe   = "probe"   // try to reach members; release 0.6.0 refuses it
 	opSpare   = "spare"   // ask whether the cluster can do without the node; release 0.6.0 refuses it
 	opReload  = "reload"  // write the change, and reload the service
 	opRestart = "restart" // write the change, and start or restart the service
@@ -51,10 +53,11 @@ const (
 )
 
 type request struct {
-	Op     string
-	Site   string   `json:",omitempty"` // for opLook: identifies the authority
-	Names  []string `json:",omitempty"` // for opLook and opOutline
-	Change *change  `json:",omitempty"` // for opPropose
+	Op      string
+	Site    string   `json:",omitempty"` // for opLook: identifies the authority
+	Names   []string `json:",omitempty"` // for opLook and opOutline
+	Change  *change  `json:",omitempty"` // for opPropose
+	Targets []Target `json:",omitempty"` // for opProbe
 
 	Upgrade *upgradeRequest `json:",omitempty"`
 	Restore *restoreRequest `json:",omitempty"`
@@ -87,6 +90,7 @@ type reply struct {
 
 	Obstacles []inspect.Obstacle `json:",omitempty"` // for opSpare
 	Outline   outline            `json:",omitzero"`
+	Targets   []Target           `json:",omitempty"` // for opProbe
 
 	Warnings []string // of the check
 	Settings []string // those that the change alters, and that need a restart
@@ -103,6 +107,7 @@ type hostFiles struct {
 	Written     map[string]time.Time // when those files were last written; release 0.6.0 does not tell
 	Delivered   map[string][]string  // from the record
 	Certificate []byte               // the first one in tls.pem
+	HasData     bool                 // its node has taken part in a cluster; release 0.6.0 does not tell
 	HasKey      bool
 	BookKeys    []string // the fingerprints in its address book
 

@@ -22,6 +22,12 @@ const (
 
 // rollOut changes the members first, since a follower may refuse clients while it differs from them.
 func (r *run) rollOut(ctx context.Context) error {
+	if r.hasNewBook {
+		if err := r.site.KeepFoundingBooks(ctx); err != nil {
+			return err
+		}
+	}
+
 	members := r.where(func(h *host) bool { return h.Member && h.isDue() })
 	followers := r.where(func(h *host) bool { return !h.Member && h.isDue() })
 	err := r.change(ctx, members)
@@ -74,7 +80,7 @@ func nextTurn(due []*host) []*host {
 func (h *host) followNode() {
 	if !h.node.Running {
 		h.action = start
-	} else if h.action == start {
+	} else if h.action == start && !h.founds {
 		h.action = restart
 	}
 }
@@ -149,7 +155,7 @@ func (r *run) act(ctx context.Context, turn []*host) error {
 func (h *host) apply() error {
 	h.begun = true
 	h.wasReady = h.node.Ready
-	h.mustBeReady = h.action != reload || h.wasReady || h.files.Restarted
+	h.mustBeReady = !h.lacksFounders && (h.action != reload || h.wasReady || h.files.Restarted)
 
 	op := opRestart
 	if h.action == reload {
@@ -229,16 +235,20 @@ func (h *host) trouble() error {
 	return nil
 }
 
-// await reports whether the nodes are back. It does not wait for one that has stopped again.
+// await reports whether the nodes are back. It does not wait for one that has stopped again, and
+// not long for one that cannot reach the members.
 func (r *run) await(ctx context.Context, hosts []*host, limit time.Duration) bool {
 	var awaited []*host
-	told := time.Now()
+	began := time.Now()
+	told := began
 	r.poll(ctx, hosts, limit, func() bool {
 		awaited = slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h.trouble() == nil })
-		running := slices.IndexFunc(awaited, func(h *host) bool { return h.node.Running })
+		running := slices.IndexFunc(awaited, func(h *host) bool {
+			return h.node.Running && (time.Since(began) < meetingTime || !r.waitsInVain(h))
+		})
 		if running >= 0 && time.Since(told) >= patience/2 {
 			told = time.Now()
-			r.Say(fmt.Sprintf("%s: waiting; %v", awaited[running].Name, awaited[running].trouble()))
+			r.Say(fmt.Sprintf("%s: waiting; %v", awaited[running].Name, r.troubleOf(awaited[running])))
 		}
 		return running < 0
 	})
@@ -251,7 +261,7 @@ func (r *run) confirm(ctx context.Context, hosts []*host) error {
 
 	var errs []error
 	for _, h := range hosts {
-		if err := h.trouble(); err != nil {
+		if err := r.troubleOf(h); err != nil {
 			errs = append(errs, r.giveUp(ctx, h, err))
 			continue
 		}
@@ -279,6 +289,10 @@ func (r *run) giveUp(ctx context.Context, h *host, cause error) error {
 	if hint.Of(cause) == "" || isLost(cause) {
 		failure = hint.With(failure,
 			"journalctl -u foxmq on that host has its log; mend the cause, or raise --timeout, and deploy again")
+	}
+
+	if h.founds && h.node.awaitsFounders() {
+		return failure // its files are not at fault, and it has never worked with others
 	}
 
 	undone, err := h.conn.call(request{Op: opUndo})

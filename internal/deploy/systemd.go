@@ -36,7 +36,8 @@ var notActive = regexp.MustCompile(`(?m)^ActiveState=(inactive|failed|activating
 // Packaged returns this machine, with the service of the packages.
 func Packaged() *Machine {
 	service := &systemd{}
-	return &Machine{Dir: packagedDir, Scratch: "/run", Service: service, Data: service}
+	network := &udp{clusterAddr: func(settings []byte) string { return service.clusterAddr(settings) }}
+	return &Machine{Dir: packagedDir, Scratch: "/run", Service: service, Data: service, Network: network}
 }
 
 // systemd is the Service of the packages.

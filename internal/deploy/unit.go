@@ -22,6 +22,11 @@ import (
 const unitProperties = "LoadState,User,Group,SupplementaryGroups,WorkingDirectory," +
 	"Environment,EnvironmentFiles,ExecStart,FragmentPath,DropInPaths"
 
+const (
+	clusterAddrSetting = "cluster-addr"
+	defaultClusterAddr = "0.0.0.0:19793"
+)
+
 // unit is how systemd runs the node, with the operator's additions.
 type unit struct {
 	program    string
@@ -190,11 +195,23 @@ func (u *unit) flag(name string) (value string, found bool) {
 
 // setting returns a text setting of the node, or "".
 func (u *unit) setting(name string) string {
+	return u.settingWith(name, readWithin(packagedDir, config.SettingsFile))
+}
+
+// clusterAddr returns where the node would listen for other nodes with a settings file.
+func (u *unit) clusterAddr(settings []byte) string {
+	if i := slices.Index(u.args, "-C"); i >= 0 && i+1 < len(u.args) {
+		return u.args[i+1]
+	}
+	return cmp.Or(u.settingWith(clusterAddrSetting, settings), defaultClusterAddr)
+}
+
+func (u *unit) settingWith(name string, settings []byte) string {
 	if value, found := u.flag(name); found {
 		return value
 	}
 
-	inFile, _ := entriesOf(readWithin(packagedDir, config.SettingsFile))[name].(string)
+	inFile, _ := entriesOf(settings)[name].(string)
 	inFile = config.ExpandDir(path.Join(packagedDir, config.SettingsFile), inFile)
 	return cmp.Or(u.getenv(config.Variable(name)), inFile)
 }

@@ -141,6 +141,10 @@ func (s *site) editOfBooks() string {
 // checkPortsAreKnown fails if running members dial a port that a member leaves at its next start.
 // Restarting such members one by one would cut them off from each other.
 func (s *site) checkPortsAreKnown() error {
+	if s.surveyed.isUnfounded() {
+		return nil
+	}
+
 	for _, h := range s.record.members() {
 		if name, _, _ := net.SplitHostPort(h.MovedFrom); name == h.id && s.surveyed.hasAddress(h.MovedFrom) {
 			err := fmt.Errorf("%s moves to %s, but members still dial %s", h.Name, h.clusterAddr(), h.MovedFrom)

@@ -55,6 +55,8 @@ type answer struct {
 	alone   bool // it runs without an address book, as after foxmq members recover
 	shutOut bool // it was not asked
 	err     error
+
+	awaitsFounders bool
 }
 
 // cluster is what the site's members have answered at the start of a run.
@@ -100,6 +102,9 @@ func (s *site) survey(ctx context.Context) *cluster {
 		a.members = list.Members
 		a.err = err
 
+		if len(a.members) > 1 {
+			a.awaitsFounders = awaitsFounders(ctx, a.node)
+		}
 		if len(a.members) == 1 {
 			book, err := a.node.Book(ctx)
 			a.alone = err == nil && book.Alone

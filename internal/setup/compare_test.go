@@ -39,7 +39,7 @@ func (n fakeNode) Files(_ context.Context, names []string) (list admin.FileList,
 
 func (n fakeNode) Status(context.Context) (status.Status, json.RawMessage, error) {
 	waiting := inspect.Problem{Kind: "restart_needed", Text: "only at a restart: mqtts"}
-	return status.Status{Problems: []inspect.Problem{{Kind: "other", Text: "no"}, waiting}}, nil, nil
+	return status.Status{Reason: n.reason, Problems: []inspect.Problem{{Kind: "other", Text: "no"}, waiting}}, nil, nil
 }
 
 // oddNode lets a test change the list of a fake node.

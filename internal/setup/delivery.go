@@ -24,6 +24,8 @@ type Deliveries struct {
 	Report
 	Authority *x509.Certificate
 	Hosts     []*Delivery // without those that are shut out
+
+	config Config
 }
 
 // Delivery is what a site has for one host. Names are relative to its configuration directory.
@@ -45,6 +47,9 @@ type Keys struct {
 	Book        []byte // nil if the site has none
 	KeyFile     string // "" if the site has no private key
 	Key         []byte
+
+	// FoundingBook takes the place of Book if the cluster was never founded. It is nil if the site knows better.
+	FoundingBook []byte
 
 	Delivered bool // the host has run with them
 	Joining   bool // they are for a change of members
@@ -120,7 +125,8 @@ var isLeftToDeploy = regexp.MustCompile(
 	" does not answer|restart the members first| does not run with its new key yet|" + unlessDelivered)
 
 func (s *site) deliveries() *Deliveries {
-	all := &Deliveries{Authority: s.authority.Certificate}
+	all := &Deliveries{Authority: s.authority.Certificate, config: s.Config}
+	foundingBooks := s.foundingBooks()
 	byName := map[string]*Delivery{}
 	for _, h := range s.record.Hosts {
 		if s.isShutOut(h) {
@@ -136,6 +142,7 @@ func (s *site) deliveries() *Deliveries {
 		}
 		if d.Member {
 			d.Keys = s.keysOf(h, contents)
+			d.Keys.FoundingBook = foundingBooks[h]
 		}
 		maps.DeleteFunc(contents, func(name string, _ []byte) bool { return IsNodesOwn(name) })
 		d.Files = contents

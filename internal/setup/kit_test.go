@@ -38,6 +38,7 @@ type fixture struct {
 	up       []string // the hosts that answer
 	members  []admin.Member
 	alone    bool    // the only member has no address book
+	reason   string  // why the members are not ready
 	refusals []error // the results of the next invitations
 	invited  int     // how many are valid
 	known    []node.InvitationStatus

@@ -36,7 +36,7 @@ func (s *site) warnOfLeftovers(ctx context.Context, c *cluster) {
 
 func (s *site) warnOfLeftoverMembers(removed []string, c *cluster) {
 	// A member stays until its successor has joined.
-	if slices.ContainsFunc(s.record.Hosts, func(h *host) bool { return h.Stage == stageJoining }) {
+	if c.isUnfounded() || slices.ContainsFunc(s.record.Hosts, func(h *host) bool { return h.Stage == stageJoining }) {
 		return
 	}
 

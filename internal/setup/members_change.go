@@ -27,7 +27,7 @@ func (s *site) planChange(named *selection, c *cluster) error {
 		}
 	}
 
-	if len(vacant) > 0 && len(c.members)-len(vacant) < event.Members(len(c.members)).Quorum() {
+	if !c.isUnfounded() && len(vacant) > 0 && len(c.members)-len(vacant) < event.Members(len(c.members)).Quorum() {
 		return hint.With(errors.New("--remove: the other members are too few to approve that change"),
 			"first run foxmq members remove or replace, which needs the tokens of these hosts")
 	}
@@ -51,6 +51,9 @@ func (s *site) planChange(named *selection, c *cluster) error {
 		}
 	}
 
+	if c.isUnfounded() {
+		return nil // nobody can approve a change; see explainFounding
+	}
 	if len(newcomers)-len(numbers) <= len(vacant) {
 		for _, h := range newcomers {
 			if _, replaces := numbers[h]; !replaces {

@@ -58,6 +58,7 @@ type Config struct {
 
 	isLocked bool     // Run has the lock of the site
 	usedKeys []string // the fingerprints of the keys with which deploy knows their hosts to have run
+	founds   bool     // deploy knows that the cluster was never founded
 	renewal  Renewal
 }
 
@@ -214,6 +215,8 @@ func plan(ctx context.Context, cfg Config, request *Request, fresh bool) (*site,
 	if err := s.planMembers(named, cluster); err != nil {
 		return nil, err
 	}
+	s.planFounding()
+	s.explainFounding(named, cluster)
 	if err := s.planNames(named, cluster); err != nil {
 		return nil, err
 	}
