@@ -60,8 +60,8 @@ func askSpare(cmd *cobra.Command, nodes remote.Nodes, wait time.Duration, before
 	err := untilYes(cmd, wait, func() (final bool, err error) {
 		answer, err = node.Spare(cmd.Context())
 		switch {
-		case err != nil: // a restart is the remedy for a node that does not answer
-			return beforeRestart || isRefused(err), err
+		case err != nil: // a restart is the remedy for a node that is not ready either
+			return isRefused(err) || beforeRestart && !isReady(cmd.Context(), node), err
 		case answer.Spare:
 			return true, nil
 		}
@@ -85,15 +85,19 @@ func delaysRestart(ctx context.Context, node *apiclient.Client, no *inspect.Spar
 	// If hardly another member is ready, and neither is this one, there is no quorum left to protect.
 	// This node's readiness alone would not tell: one that is behind still votes.
 	if slices.Contains(kinds, inspect.ObstacleQuorum) && slices.Contains(kinds, inspect.ObstacleCatchingUp) {
-		ctx, cancel := context.WithTimeout(ctx, node.Timeout)
-		defer cancel()
-
-		_, err := node.Ready(ctx)
-		return err == nil
+		return isReady(ctx, node)
 	}
 
 	// A backlog may last for days, and is still on the disk afterwards.
 	return slices.ContainsFunc(kinds, func(kind string) bool { return kind != inspect.ObstacleBacklog })
+}
+
+func isReady(ctx context.Context, node *apiclient.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, node.Timeout)
+	defer cancel()
+
+	_, err := node.Ready(ctx)
+	return err == nil
 }
 
 func subjectOf(answer *inspect.Spare) string {

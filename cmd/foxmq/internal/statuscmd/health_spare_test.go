@@ -58,7 +58,8 @@ func TestARestartWaitsOnlyIfThatHelps(t *testing.T) {
 		"it hands its data over":        {obstacles: "catching_up", unready: true},
 		"the quorum is lost":            {obstacles: "quorum catching_up", unready: true, futile: true},
 		"it has a backlog":              {obstacles: "backlog", futile: true},
-		"it cannot answer":              {futile: true},
+		"one question fails":            {},
+		"it cannot answer":              {unready: true, futile: true},
 	} {
 		waitsForYes := func(t *testing.T, flags ...string) bool {
 			node := hesitantNode(t, !c.unready, strings.Fields(c.obstacles))
