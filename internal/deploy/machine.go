@@ -30,6 +30,9 @@ const (
 	joinFile  = "join-token"
 )
 
+// unreadable stands for the digest or fingerprint of a file that is a link, or cannot be read.
+const unreadable = "unreadable"
+
 // keptWhenGone are the files whose content a running node keeps in force after their removal.
 var keptWhenGone = []string{config.UsersFile, config.PermissionsFile, config.TokensFile}
 
@@ -242,7 +245,7 @@ func (s *session) look(names []string) (*hostFiles, error) {
 			return nil, err
 		}
 		if err != nil {
-			digest = "unreadable" // the operator may keep a key elsewhere, and link to it
+			digest = unreadable // the operator may keep a key elsewhere, and link to it
 		}
 		if digest != "" {
 			found.Digests[name] = digest

@@ -39,11 +39,12 @@ type RestoreConfig struct {
 	Confirm func(hosts string) error
 }
 
-// Restored is what is left to do after a restore.
-type Restored struct {
+// Remaining is what is left to do once the members have the backup.
+type Remaining struct {
 	Site      *setup.Deliveries // nil unless the members were started; it has their used keys marked
 	Followers []string          // the next deploy starts them
 	Uninvited []string          // those of them that first need an invitation
+	LeftOut   []string          // the other followers
 }
 
 // ErrNoRules means that a backup has rules of trust, and the site has none.
@@ -56,27 +57,27 @@ type restore struct {
 	restoration *setup.Restoration
 	backup      *Backup
 
-	surveys map[*host]survey
-	book    *addressbook.Book // of the backup's own cluster; nil if a new one begins
-	result  Restored
+	surveys   map[*host]survey
+	book      *addressbook.Book // of the backup's own cluster; nil if a new one begins
+	remaining Remaining
 }
 
 // Restore replaces the data of all members of a site with a backup, and starts them. It stops nothing
 // unless every member has the backup and can use it, and starts nothing unless all have restored it.
-func Restore(ctx context.Context, cfg RestoreConfig, site *setup.Restoration, b *Backup) (Restored, error) {
+func Restore(ctx context.Context, cfg RestoreConfig, site *setup.Restoration, b *Backup) (Remaining, error) {
 	r := &restore{run: &run{Config: cfg.Config}, RestoreOptions: cfg.RestoreOptions, restoration: site, backup: b}
 	defer r.hangUp()
 
 	if err := r.prepare(ctx, cfg); err != nil {
 		r.Say("no host was changed")
-		return Restored{}, err
+		return Remaining{}, err
 	}
 	if err := r.replaceData(); err != nil {
-		return Restored{}, r.incomplete(err)
+		return Remaining{}, r.incomplete(err)
 	}
 
 	err := r.start(ctx)
-	return r.result, err
+	return r.remaining, err
 }
 
 func (r *restore) incomplete(cause error) error {
@@ -103,7 +104,7 @@ func (r *restore) prepare(ctx context.Context, cfg RestoreConfig) error {
 		return err
 	}
 
-	if losing := r.where(func(h *host) bool { return h.Member && r.surveys[h].HasData }); len(losing) > 0 {
+	if losing := r.where(func(h *host) bool { return h.leftOut == nil && r.surveys[h].HasData }); len(losing) > 0 {
 		if err := cfg.Confirm(namesOf(losing)); err != nil {
 			return err
 		}
@@ -161,7 +162,7 @@ func (r *restore) survey(ctx context.Context) (err error) {
 
 		if h.Member && isLost(h.leftOut) {
 			return hint.With(h.leftOut, "a restore needs all members; make ssh %s work, "+
-				"or name another machine with foxmq setup and --rename %[1]s=NEW", h.Name)
+				"or, if that machine is off for good, name another with foxmq setup and --rename %[1]s=NEW", h.Name)
 		}
 		if h.Member {
 			return h.leftOut
@@ -179,49 +180,81 @@ func (r *restore) planSite(ctx context.Context) (err error) {
 		}
 		r.Say("the backup's own cluster continues")
 	} else {
-		renewal.Keys = r.needsNewKeys()
 		r.Say("a new cluster continues from the backup, since " + reason)
+		renewal.Founders = r.planNewKeys()
 	}
-	if renewal.Keys {
-		r.Say("all members get new keys")
-	}
-	r.warnOfStrangers()
+	r.warnOfFormerMembers()
 
-	r.planFollowers()
-	renewal.Uninvited = r.result.Uninvited
+	renewal.Uninvited = r.planFollowers()
 	if r.site, err = r.restoration.Plan(ctx, renewal); err != nil {
 		return err
 	}
 	for i, h := range r.hosts {
 		h.Delivery = r.site.Hosts[i]
 	}
+	for _, text := range r.site.Warnings {
+		r.Warn(text)
+	}
 	return nil
 }
 
-func (r *restore) planFollowers() {
+// planNewKeys returns the members' addresses if they need new keys, and otherwise nil.
+func (r *restore) planNewKeys() map[string]string {
+	if !r.needsNewKeys() {
+		return nil
+	}
+
+	r.Say("all members get new keys")
+	if own := r.where(func(h *host) bool { return h.Member && h.Keys.Key == nil }); len(own) > 0 {
+		r.Warn("the site will have the private keys of " + namesOf(own) + " too; to keep keys on their hosts, " +
+			"restore with a new site of foxmq setup --authority and --public-key")
+	}
+
+	addrs := map[string]string{}
+	for _, h := range r.members() {
+		addrs[h.Name] = r.addressOf(h)
+	}
+	return addrs
+}
+
+// planFollowers returns the followers whose tokens become useless.
+func (r *restore) planFollowers() (uninvited []string) {
 	for _, h := range r.hosts {
 		switch {
 		case h.Member:
 			continue
 		case r.isRevoked(h):
-			h.leftOut = errors.New("its invitation was revoked")
-			r.Warn(h.Name + " is left out: its invitation was revoked")
+			r.leaveOut(h, errors.New("its invitation was revoked"), "take it out of the site: foxmq setup with --remove")
 			continue
 		case h.Existing && r.book == nil:
-			h.leftOut = errors.New("it needs an invitation")
-			r.Warn(h.Name + " is left out: give it an empty data directory and a token of foxmq invite")
+			r.leaveOut(h, errors.New("it is of the earlier cluster"), "empty its data, and give it a token of foxmq invite")
 			continue
-		case !h.Existing && !r.staysInvited(h):
-			r.result.Uninvited = append(r.result.Uninvited, h.Name)
-			r.Say(h.Name + ": joins anew, with a new invitation")
 		}
 
-		r.result.Followers = append(r.result.Followers, h.Name)
-		if h.leftOut != nil {
-			r.Warn(fmt.Sprintf("%s keeps its data; stop it and empty its data directory before you deploy to it: %v",
-				h.Name, h.leftOut))
+		needsToken := !h.Existing && !r.staysInvited(h)
+		if needsToken {
+			uninvited = append(uninvited, h.Name)
+		}
+		switch {
+		case h.leftOut != nil && needsToken:
+			r.leaveOut(h, h.leftOut, "empty its data, invite it with foxmq setup and --follower, and deploy")
+		case h.leftOut != nil:
+			r.leaveOut(h, h.leftOut, "it returns by itself if it has its files; otherwise deploy")
+		case needsToken:
+			r.Say(h.Name + ": joins anew, with a new invitation")
+			r.remaining.Uninvited = append(r.remaining.Uninvited, h.Name)
+			fallthrough
+		default:
+			r.remaining.Followers = append(r.remaining.Followers, h.Name)
 		}
 	}
+	return uninvited
+}
+
+func (r *restore) leaveOut(h *host, cause error, remedy string) {
+	h.leftOut = cause
+	r.Warn(fmt.Sprintf("%s is left out: %v; %s", h.Name, cause, remedy))
+	r.remaining.LeftOut = append(r.remaining.LeftOut, h.Name)
 }
 
 // planMembers has each member check the files that it will run with.
@@ -243,7 +276,7 @@ func (r *restore) planMembers() (err error) {
 		}
 		h.change.Keys = r.keysFor(h, book)
 	}
-	err = r.each(r.members(), 1, r.planConfiguration)
+	err = r.each(r.included(), 1, r.planConfiguration)
 	if err := errors.Join(err, r.checkCopy()); err != nil {
 		return err
 	}
@@ -251,17 +284,18 @@ func (r *restore) planMembers() (err error) {
 	defer r.warnOnce()
 	return r.eachMember(func(h *host) error {
 		h.action = start
-		h.change.Idle = true // the usual check would judge the data that goes
+		h.change.Idle = true // the usual check would judge the data that is about to be replaced
 		if _, err := h.conn.call(request{Op: opPropose, Change: &h.change}); err != nil {
 			return err
 		}
-		_, err := h.step(restoreRequest{Step: stepCheck})
+		answer, err := h.step(restoreRequest{Step: stepCheck})
+		h.warnings = append(h.warnings, answer.Warnings...)
 		return err
 	})
 }
 
 func (r *restore) planConfiguration(h *host) error {
-	if h.Existing && !h.has(config.SettingsFile) {
+	if h.Member && h.Existing && !h.has(config.SettingsFile) {
 		return errNoSettings()
 	}
 	return h.planFiles(r.site.Authority)
@@ -297,7 +331,7 @@ func (r *restore) replaceData() error {
 	err := r.each(r.included(), len(r.hosts), func(h *host) error {
 		_, err := h.step(restoreRequest{Step: stepStop})
 		if err == nil && !h.Member {
-			_, err = h.step(restoreRequest{Step: stepClear, Rejoin: slices.Contains(r.result.Uninvited, h.Name)})
+			_, err = h.step(restoreRequest{Step: stepClear, Rejoin: slices.Contains(r.remaining.Uninvited, h.Name)})
 		}
 		return err
 	})
@@ -306,6 +340,9 @@ func (r *restore) replaceData() error {
 	}
 
 	r.Say("restoring on " + namesOf(r.members()))
+	for _, h := range r.hosts {
+		h.warnings = nil // those of the plan
+	}
 	options := RestoreOptions{NewCluster: r.book == nil, OldRights: r.OldRights}
 	err = r.eachMember(func(h *host) error {
 		answer, err := h.step(restoreRequest{Step: stepReplace, Options: options})
@@ -324,7 +361,9 @@ func adviceIn(said string) []string {
 		switch {
 		case strings.HasPrefix(line, "what was there before is in "):
 			advice = append(advice, "the earlier data takes disk space until you remove it; foxmq status names it")
-		case strings.HasPrefix(line, "left out: ") && !strings.HasPrefix(line, "left out: the configuration"):
+		case strings.HasPrefix(line, "left out: the configuration"):
+		case strings.HasPrefix(line, "left out: "), strings.HasPrefix(line, "kept "),
+			strings.Contains(line, " has no "+config.PermissionsFile):
 			advice = append(advice, line)
 		}
 	}
@@ -345,12 +384,12 @@ func (r *restore) start(ctx context.Context) error {
 		return err
 	}
 
+	r.Say("all members have the backup; if this run ends now, continue with foxmq deploy")
 	r.await(ctx, members, r.Timeout)
 	r.markUsedKeys()
-	r.result.Site = r.site
+	r.remaining.Site = r.site
 	if err := r.each(members, 1, (*host).trouble); err != nil {
-		return hint.With(err, "all members have the backup's data; journalctl -u foxmq on a host has its log; "+
-			"mend the cause, and run foxmq deploy")
+		return hint.With(err, "journalctl -u foxmq on a host has its log; mend the cause, and run foxmq deploy")
 	}
 	r.Say("ready: " + namesOf(members))
 	return nil

@@ -43,16 +43,18 @@ func (r *restore) isOfBackup(book *addressbook.Book) bool {
 	return book.Later == nil && r.backup.Founding.CompareKeys(book) == nil
 }
 
-// isUnfounded reports whether setup has made the members' keys for a cluster that the site has not
-// seen running.
-func (r *restore) isUnfounded() bool {
-	return !slices.ContainsFunc(r.members(), func(h *host) bool { return h.Keys.Delivered || h.Keys.Joining })
+// hasNeverRun reports whether neither the site nor a host shows that the members have used their keys.
+func (r *restore) hasNeverRun() bool {
+	return !slices.ContainsFunc(r.members(), func(h *host) bool {
+		hasSigned := slices.Contains(h.node.Histories, setup.HistoryFile(h.Keys.Fingerprint))
+		return h.Keys.Delivered || h.Keys.Joining || hasSigned
+	})
 }
 
 // checkOrigin refuses the backup of another cluster, which may have been named by mistake.
 func (r *restore) checkOrigin() error {
 	isResumed := r.restoration.Interrupted == r.backup.Founding.ClusterID()
-	if r.NewCluster || isResumed || r.isUnfounded() || slices.ContainsFunc(r.books(), r.isOfBackup) {
+	if r.NewCluster || isResumed || r.hasNeverRun() || slices.ContainsFunc(r.books(), r.isOfBackup) {
 		return nil
 	}
 	return hint.With(errors.New("the backup is of another cluster than the site's"),
@@ -66,6 +68,7 @@ func (r *restore) whyNewCluster() string {
 	isLater := func(book *addressbook.Book) bool {
 		return r.isOfBackup(book) && booklist.Of(book).Number > r.backup.List.Number && !book.Later.Proposed
 	}
+	isOther := func(book *addressbook.Book) bool { return !r.isOfBackup(book) }
 	keyless := slices.DeleteFunc(slices.Clone(members), r.hasKey)
 
 	switch {
@@ -73,6 +76,8 @@ func (r *restore) whyNewCluster() string {
 		return "the site has other members or keys than the backup"
 	case slices.ContainsFunc(r.books(), isLater):
 		return "the members have changed since the backup"
+	case slices.ContainsFunc(r.books(), isOther): // an old copy of the site must not revive retired keys
+		return "the hosts have run another cluster since"
 	case len(keyless) > 0:
 		return "there is no private key for " + namesOf(keyless)
 	case r.NewCluster:
@@ -84,9 +89,10 @@ func (r *restore) whyNewCluster() string {
 // needsNewKeys reports whether the site lacks the keys and the address book for a new cluster.
 func (r *restore) needsNewKeys() bool {
 	isUsed := func(book *addressbook.Book) bool { return book.Later != nil || r.isOfBackup(book) }
+	books := r.books()
 	for _, h := range r.members() {
-		for _, book := range r.books() {
-			if lists(book, h) && isUsed(book) {
+		for _, book := range books {
+			if listed(book, h) != nil && isUsed(book) {
 				return true
 			}
 		}
@@ -94,13 +100,17 @@ func (r *restore) needsNewKeys() bool {
 			return true
 		}
 	}
-	return !r.isUnfounded()
+	return !r.hasNeverRun()
 }
 
-func lists(book *addressbook.Book, h *host) bool {
-	return slices.ContainsFunc(book.Members, func(m addressbook.Member) bool {
-		return addressbook.Fingerprint(m.Key) == h.Keys.Fingerprint
-	})
+// listed returns the entry of an address book that has a host's key, or nil.
+func listed(book *addressbook.Book, h *host) *addressbook.Member {
+	for i, m := range book.Members {
+		if addressbook.Fingerprint(m.Key) == h.Keys.Fingerprint {
+			return &book.Members[i]
+		}
+	}
+	return nil
 }
 
 // memberOfBackup returns the member that has a host's key, or nil.
@@ -115,11 +125,14 @@ func (r *restore) memberOfBackup(h *host) *membership.Member {
 
 // holdsKey reports whether a member's key is on its host.
 func (r *restore) holdsKey(h *host) bool {
-	keys := r.surveys[h].Keys
-	if len(keys) == 0 && h.Keys.Key == nil { // it may keep its own elsewhere, which the check finds out
-		return slices.Contains(h.files.BookKeys, h.Keys.Fingerprint)
+	keys := slices.Collect(maps.Values(r.surveys[h].Keys))
+	if h.Keys.Fingerprint != "" && slices.Contains(keys, h.Keys.Fingerprint) {
+		return true
 	}
-	return h.Keys.Fingerprint != "" && slices.Contains(slices.Collect(maps.Values(keys)), h.Keys.Fingerprint)
+
+	// The check finds out whether that is so.
+	mayBeElsewhere := slices.Contains(keys, unreadable) || len(keys) == 0 && h.Keys.Key == nil
+	return mayBeElsewhere && slices.Contains(h.files.BookKeys, h.Keys.Fingerprint)
 }
 
 func (r *restore) hasKey(h *host) bool { return h.Keys.Key != nil || r.holdsKey(h) }
@@ -132,18 +145,23 @@ func (r *restore) bookOfBackup() (*addressbook.Book, error) {
 	}
 
 	for _, h := range r.members() {
-		key := r.memberOfBackup(h).Key
-		index, _ := book.Find(key)
-		book.Members[index].Addr = r.restoration.Address(h.Name)
-
-		// Setup has not written the book of such a cluster, whose nodes may have a network of their own.
-		own, err := addressbook.Parse(config.AddressBookFile, r.surveys[h].Book)
-		if h.Existing && err == nil && lists(own, h) {
-			at, _ := own.Find(key)
-			book.Members[index].Addr = own.Members[at].Addr
-		}
+		index, _ := book.Find(r.memberOfBackup(h).Key)
+		book.Members[index].Addr = r.addressOf(h)
 	}
 	return book, book.Validate()
+}
+
+// addressOf returns where the other members reach a host. Setup has not written the address book of an
+// existing cluster, whose nodes may have a network of their own.
+func (r *restore) addressOf(h *host) string {
+	if h.Existing {
+		for _, book := range r.books() {
+			if m := listed(book, h); m != nil {
+				return m.Addr
+			}
+		}
+	}
+	return r.restoration.Address(h.Name)
 }
 
 // keysFor returns the address book for a member, and its key unless the host has that.
@@ -193,21 +211,21 @@ func (r *restore) staysInvited(h *host) bool {
 	})
 }
 
-// warnOfStrangers names the backup's members that the site lacks. Nothing stops them.
-func (r *restore) warnOfStrangers() {
-	addrs := container.Map(r.members(), func(h *host) string { return r.restoration.Address(h.Name) })
+// warnOfFormerMembers names the backup's members that the site lacks. The restore cannot stop them.
+func (r *restore) warnOfFormerMembers() {
+	addrs := container.Map(r.members(), r.addressOf)
 
-	var strangers []string
+	var former []string
 	for _, m := range r.backup.List.Members {
 		if at, found := r.backup.Founding.Find(m.Key); found {
 			m.Addr = cmp.Or(m.Addr, r.backup.Founding.Members[at].Addr) // the first list has no addresses
 		}
 		if !slices.Contains(addrs, m.Addr) {
-			strangers = append(strangers, m.Addr)
+			former = append(former, m.Addr)
 		}
 	}
-	if len(strangers) > 0 {
+	if len(former) > 0 {
 		r.Warn(fmt.Sprintf("the backup's members were also at %s; make sure that no node runs there any more",
-			strings.Join(strangers, ", ")))
+			strings.Join(former, ", ")))
 	}
 }

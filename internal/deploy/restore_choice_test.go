@@ -75,6 +75,18 @@ func TestARestoreChoosesItsCluster(t *testing.T) {
 			undelivered(r)
 			r.backup.List = booklist.Of(other)
 		}, "new keys"},
+		"an old copy of the site has retired keys": {own, func(r *restore) {
+			r.surveys[r.hosts[0]] = survey{Book: textOf(t, other)}
+		}, "new keys"},
+		"a host links to its key": {own, func(r *restore) {
+			r.hosts[0].Keys.Key = nil
+			r.hosts[0].files.BookKeys = []string{r.hosts[0].Keys.Fingerprint}
+			r.surveys[r.hosts[0]] = survey{Keys: map[string]string{"key_0.pem": unreadable}}
+		}, "own"},
+		"another cluster, which the site has not seen running": {other, func(r *restore) {
+			undelivered(r)
+			r.hosts[0].node.Histories = []string{setup.HistoryFile(r.hosts[0].Keys.Fingerprint)}
+		}, "refused"},
 		"a new site":             {other, undelivered, "new"},
 		"another cluster":        {other, func(*restore) {}, "refused"},
 		"another cluster, asked": {other, func(r *restore) { r.NewCluster = true }, "new keys"},

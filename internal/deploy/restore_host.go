@@ -42,7 +42,7 @@ type Data interface {
 	MakeDataDir(ctx context.Context) error
 
 	// CheckWithoutData is Service.Check for a node with an empty data directory.
-	CheckWithoutData(ctx context.Context, dir string) error
+	CheckWithoutData(ctx context.Context, dir string) ([]string, error)
 
 	CheckBackup(ctx context.Context, backup io.Reader) error
 
@@ -66,8 +66,9 @@ type restoreRequest struct {
 }
 
 type restoreReply struct {
-	Survey survey `json:",omitzero"`
-	Said   string `json:",omitzero"` // by foxmq restore
+	Survey   survey   `json:",omitzero"`
+	Warnings []string `json:",omitempty"` // of the check
+	Said     string   `json:",omitzero"`  // by foxmq restore
 }
 
 // survey is what a host has of a cluster.
@@ -89,12 +90,13 @@ func (s *session) handleRestore(ctx context.Context, req *restoreRequest, r *res
 		return s.clear(ctx, req.Rejoin)
 	case s.change == nil:
 	case req.Step == stepCheck:
-		return s.checkWithoutData(ctx)
+		r.Warnings, err = s.checkWithoutData(ctx)
+		return err
 	case req.Step == stepReceive:
 		return s.receive(ctx, req.Part)
 	case s.backup == nil:
 	case req.Step == stepVerify:
-		return s.Data.CheckBackup(ctx, s.rewound())
+		return s.verify(ctx)
 	case req.Step == stepReplace:
 		r.Said, err = s.replace(ctx, req.Options)
 		return err
@@ -114,11 +116,7 @@ func (s *session) survey(invitations []string) survey {
 
 	keyFiles, _ := fs.Glob(s.dir.FS(), "key_*.pem") // the patterns are valid
 	for _, name := range keyFiles {
-		text, _ := s.dir.read(name)
-		found.Keys[name] = ""
-		if key, err := addressbook.ParseKey(text); err == nil {
-			found.Keys[name] = addressbook.Fingerprint(&key.PublicKey)
-		}
+		found.Keys[name] = s.fingerprintIn(name)
 	}
 
 	revoked := readWithin(dataDir, "revoked.txt")
@@ -133,6 +131,18 @@ func (s *session) survey(invitations []string) survey {
 		}
 	}
 	return found
+}
+
+func (s *session) fingerprintIn(keyFile string) string {
+	text, err := s.dir.read(keyFile)
+	if err != nil {
+		return unreadable
+	}
+	key, err := addressbook.ParseKey(text)
+	if err != nil {
+		return ""
+	}
+	return addressbook.Fingerprint(&key.PublicKey)
 }
 
 // openData refuses a directory of another user. The service's user may have chosen the path, and must
@@ -154,14 +164,11 @@ func (s *session) openData(ctx context.Context) (directory, error) {
 	return directory{root, s.dir.owner}, nil
 }
 
-func (s *session) checkWithoutData(ctx context.Context) error {
+func (s *session) checkWithoutData(ctx context.Context) ([]string, error) {
 	if err := s.Data.MakeDataDir(ctx); err != nil {
-		return err
+		return nil, err
 	}
-	_, err := s.withStage(s.change, func(stage string) ([]string, error) {
-		return nil, s.Data.CheckWithoutData(ctx, stage)
-	})
-	return err
+	return s.withStage(s.change, func(stage string) ([]string, error) { return s.Data.CheckWithoutData(ctx, stage) })
 }
 
 // receive keeps the backup on the data's disk, in a file without a name, which no crash leaves behind.
@@ -183,6 +190,20 @@ func (s *session) receive(ctx context.Context, part []byte) error {
 	}
 	_, err = s.backup.Write(part)
 	return data.describe(err)
+}
+
+// verify also finds a disk that is too full, while the cluster still runs. The restored data takes at
+// least the backup's size, and the earlier data stays.
+func (s *session) verify(ctx context.Context) error {
+	info, err := s.backup.Stat()
+	if err != nil {
+		return err
+	}
+	if free := store.FreeSpace(s.Data.DataDir()); free >= 0 && free < info.Size() {
+		return hint.With(fmt.Errorf("%s lacks room for the backup and its restored data", s.Data.DataDir()),
+			"free at least %d MiB more on that disk", (info.Size()-free)>>20+1)
+	}
+	return s.Data.CheckBackup(ctx, s.rewound())
 }
 
 // rewound returns the received backup, from its beginning.
@@ -208,7 +229,7 @@ func (s *session) replace(ctx context.Context, as RestoreOptions) (string, error
 	return said[0], s.setAside(ctx, []string{store.FollowerDir})
 }
 
-// clear makes a follower fetch the restored state. It might not notice that its own is of another past.
+// clear makes a follower fetch the restored state. It might not notice that its own is newer than the backup.
 func (s *session) clear(ctx context.Context, rejoin bool) error {
 	names := store.Contents()
 	if rejoin {

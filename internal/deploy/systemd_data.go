@@ -8,8 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // packagedData is the unit's StateDirectory.
@@ -42,12 +44,29 @@ func (s *systemd) MakeDataDir(ctx context.Context) error {
 }
 
 // CheckWithoutData implements Data.
-func (s *systemd) CheckWithoutData(ctx context.Context, dir string) error {
-	args := slices.Concat([]string{"check"}, relocate(s.args, dir), []string{"--data-dir", NoData(s.DataDir())})
-	if _, err := runProgram(s.asService(ctx, dir, args...)); err != nil {
-		return errors.New("foxmq check refuses the new files:" + quoteLog(err.Error()))
+func (s *systemd) CheckWithoutData(ctx context.Context, dir string) ([]string, error) {
+	if s.movesData(dir) {
+		return nil, hint.With(errors.New("the site's data-dir is not the host's, so the node would start without the backup"),
+			"give both the same data-dir, or name it in the ExecStart of %s", unitName)
 	}
-	return nil
+
+	args := slices.Concat([]string{"check"}, relocate(s.args, dir), []string{"--data-dir", NoData(s.DataDir())})
+	said, err := runProgram(s.asService(ctx, dir, args...))
+	if err != nil {
+		return nil, errors.New("foxmq check refuses the new files:" + quoteLog(err.Error()))
+	}
+	return warningsIn(said), nil
+}
+
+// movesData reports whether the settings in a copy of the configuration change the data directory.
+func (s *systemd) movesData(dir string) bool {
+	if _, found := s.flag("data-dir"); found || s.getenv(config.Variable("data-dir")) != "" {
+		return false
+	}
+
+	staged, _ := entriesOf(readWithin(dir, config.SettingsFile))["data-dir"].(string)
+	staged = config.ExpandDir(filepath.Join(dir, config.SettingsFile), staged)
+	return strings.Replace(staged, dir, packagedDir, 1) != s.dataDir
 }
 
 // CheckBackup implements Data.

@@ -38,6 +38,7 @@ func (s *site) planFollowers(ctx context.Context, named []*host, c *cluster) err
 				"restore that file, or remove it and invite again: --follower %s", h.Name)
 		case isNamed:
 			uninvited = append(uninvited, h)
+		case slices.Contains(s.renewal.Uninvited, h.Name): // the restore invites it later
 		default:
 			s.warnf("%s is missing; --follower %s makes another invitation", s.path(name), h.Name)
 		}

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ func (s *site) planMembers(named *selection, c *cluster) error {
 	if s.report.Created && !named.hosts[0].Existing {
 		return s.found(named, func(index int, _ string) string { return addressbook.KeyFile(index) })
 	}
-	if s.renewal.Keys {
+	if s.renewal.Founders != nil {
 		return s.foundAgain()
 	}
 
@@ -53,7 +54,8 @@ func (s *site) found(named *selection, keyFile func(index int, fingerprint strin
 			return err
 		}
 		h.Stage = stageFounding
-		book.Members = append(book.Members, addressbook.Member{Key: key, Addr: h.clusterAddr()})
+		addr := cmp.Or(s.renewal.Founders[h.Name], h.clusterAddr())
+		book.Members = append(book.Members, addressbook.Member{Key: key, Addr: addr})
 	}
 
 	if err := book.Validate(); err != nil {

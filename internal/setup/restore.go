@@ -19,7 +19,9 @@ const restoringFile = ".restoring"
 
 // Renewal is what a restore changes in a site.
 type Renewal struct {
-	Keys      bool     // the members get new keys, and the address book of a new cluster
+	// Founders has each member's address if all get new keys, and the address book of a new cluster.
+	Founders map[string]string
+
 	Uninvited []string // the followers whose invitations the restored cluster does not accept
 }
 

@@ -63,6 +63,12 @@ func (s *Store) path(names ...string) string {
 	return filepath.Join(s.cfg.Dir, filepath.Join(names...))
 }
 
+// FreeSpace returns how many bytes may be written to a directory's disk, or -1 if that is not known.
+func FreeSpace(dir string) int64 {
+	free, _ := diskSpace(dir)
+	return free
+}
+
 // Free returns the free bytes of the data directory's file system, or -1 if that is unknown.
 func (s *Store) Free() int64 {
 	free, _ := s.space()

@@ -36,7 +36,7 @@ to what they were, so repeat later removals, password changes and bans before cl
 With SITE, the directory of foxmq setup, the command restores the whole cluster over ssh: it stops
 all nodes, gives the members the site's files and the backup, and starts all nodes. It asks before it
 replaces data. If the site has other members than the backup, they begin a new cluster from it.
-After an interruption, run it again.
+If it ends before all members have the backup, run it again.
 
 With CONFIG_DIR, it restores one stopped node, whose address book, key and data directory are found
 as by foxmq run. Stop all nodes, restore the same FILE on each, and start them. A node of a running

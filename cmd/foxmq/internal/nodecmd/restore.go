@@ -51,22 +51,27 @@ func (s *SiteRestore) Restore(cmd *cobra.Command, dir string, b *deploy.Backup, 
 	if err != nil {
 		return err
 	}
-	left, err := deploy.Restore(cmd.Context(), cfg, site, b)
+	remaining, err := deploy.Restore(cmd.Context(), cfg, site, b)
 	site.Close()
-	if left.Site != nil {
-		err = errors.Join(err, left.Site.SetKeysAside(cmd.Context(), siteConfig(dir)))
+	if remaining.Site != nil {
+		err = errors.Join(err, remaining.Site.SetKeysAside(cmd.Context(), siteConfig(dir)))
 	}
 
 	if err == nil {
-		err = s.startFollowers(cmd, dir, left)
+		err = s.startFollowers(cmd, dir, remaining)
 	}
-	if err != nil && left.Site != nil && len(left.Followers) > 0 {
-		s.cfg.Warn("do not restore again for the followers; " + howToStartFollowers(dir, left))
+	if err != nil && remaining.Site != nil && len(remaining.Followers) > 0 {
+		s.cfg.Warn("do not restore again for the followers; " + howToStartFollowers(dir, remaining))
 	}
-	if err == nil {
-		s.cfg.Say("the cluster runs with the backup's data")
+	if err != nil {
+		return err
 	}
-	return err
+
+	s.cfg.Say("the cluster runs with the backup's data")
+	if len(remaining.LeftOut) > 0 {
+		s.cfg.Warn("these followers were left out: " + strings.Join(remaining.LeftOut, ", "))
+	}
+	return nil
 }
 
 func (s *SiteRestore) confirm(cmd *cobra.Command, hosts string) error {
@@ -83,33 +88,33 @@ func (s *SiteRestore) confirm(cmd *cobra.Command, hosts string) error {
 	return nil
 }
 
-func (s *SiteRestore) startFollowers(cmd *cobra.Command, dir string, left deploy.Restored) error {
-	if len(left.Followers) == 0 {
+func (s *SiteRestore) startFollowers(cmd *cobra.Command, dir string, remaining deploy.Remaining) error {
+	if len(remaining.Followers) == 0 {
 		return nil
 	}
-	if len(left.Uninvited) > 0 {
-		s.cfg.Say("inviting " + strings.Join(left.Uninvited, ", "))
-		if _, err := setup.Run(cmd.Context(), siteConfig(dir), &setup.Request{Followers: left.Uninvited}); err != nil {
+	if len(remaining.Uninvited) > 0 {
+		s.cfg.Say("inviting " + strings.Join(remaining.Uninvited, ", "))
+		if _, err := setup.Run(cmd.Context(), siteConfig(dir), &setup.Request{Followers: remaining.Uninvited}); err != nil {
 			return err
 		}
 	}
 
 	// The members' trust.toml may have to name the new invitations.
 	cfg := s.cfg
-	cfg.Only = left.Followers
-	for _, d := range left.Site.Hosts {
-		if d.Member && len(left.Uninvited) > 0 {
+	cfg.Only = remaining.Followers
+	for _, d := range remaining.Site.Hosts {
+		if d.Member && len(remaining.Uninvited) > 0 {
 			cfg.Only = append(cfg.Only, d.Name)
 		}
 	}
 	return runDeploy(cmd, dir, cfg)
 }
 
-func howToStartFollowers(dir string, left deploy.Restored) string {
+func howToStartFollowers(dir string, remaining deploy.Remaining) string {
 	commands := "foxmq deploy " + shell.QuotePath(dir)
-	if len(left.Uninvited) > 0 {
+	if len(remaining.Uninvited) > 0 {
 		commands = fmt.Sprintf("foxmq setup %s --follower %s && %s",
-			shell.QuotePath(dir), strings.Join(left.Uninvited, ","), commands)
+			shell.QuotePath(dir), strings.Join(remaining.Uninvited, ","), commands)
 	}
 	return "once the members are ready, this starts them: " + commands
 }
