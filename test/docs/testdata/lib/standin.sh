@@ -25,7 +25,7 @@ case "$program ${1:-}" in
   'sudo -u') exec env "${@:3}" ;;
   sudo*) exec env "$@" ;;
   'ssh -T' | 'ssh --') exec ssh "${@:2}" ;;
-  'ssh -l') exec ssh "${@:3}" ;;
+  'ssh -l' | 'ssh -o') exec ssh "${@:3}" ;;
   ssh*)
     [ -z "${SSH_PASSES_NO_VARIABLES:-}" ] || unset "${!FOXMQ_@}"
     exec nsenter --target "$(holder "$1")" --net --mount bash -c "cd; ${*:2}"
