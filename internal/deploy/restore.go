@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -274,6 +275,7 @@ func (r *restore) planMembers() (err error) {
 		if r.book == nil {
 			book = h.Keys.Book
 		}
+		h.Keys.Book = book
 		h.change.Keys = r.keysFor(h, book)
 	}
 	err = r.each(r.included(), 1, r.planConfiguration)
@@ -281,17 +283,24 @@ func (r *restore) planMembers() (err error) {
 		return err
 	}
 
-	defer r.warnOnce()
-	return r.eachMember(func(h *host) error {
-		h.action = start
-		h.change.Idle = true // the usual check would judge the data that is about to be replaced
-		if _, err := h.conn.call(request{Op: opPropose, Change: &h.change}); err != nil {
-			return err
-		}
-		answer, err := h.step(restoreRequest{Step: stepCheck})
-		h.warnings = append(h.warnings, answer.Warnings...)
+	if err = r.eachMember((*host).checkForRestore); err == nil {
+		r.probe()
+	}
+	r.warnOnce()
+	return err
+}
+
+func (h *host) checkForRestore() error {
+	h.action = start
+	h.founds = true      // it waits for all other members
+	h.change.Idle = true // the usual check would judge the data that is about to be replaced
+	if _, err := h.conn.call(request{Op: opPropose, Change: &h.change}); err != nil {
 		return err
-	})
+	}
+
+	answer, err := h.step(restoreRequest{Step: stepCheck})
+	h.warnings = append(h.warnings, answer.Warnings...)
+	return err
 }
 
 func (r *restore) planConfiguration(h *host) error {
@@ -388,8 +397,9 @@ func (r *restore) start(ctx context.Context) error {
 	r.await(ctx, members, r.Timeout)
 	r.markUsedKeys()
 	r.remaining.Site = r.site
-	if err := r.each(members, 1, (*host).trouble); err != nil {
-		return hint.With(err, "journalctl -u foxmq on a host has its log; mend the cause, and run foxmq deploy")
+	if err := r.each(members, 1, r.troubleOf); err != nil {
+		remedy := cmp.Or(hint.Of(err), "journalctl -u foxmq on a host has its log; mend the cause, and run foxmq deploy")
+		return hint.With(err, "%s", remedy)
 	}
 	r.Say("ready: " + namesOf(members))
 	return nil
