@@ -107,6 +107,8 @@ func (readyService) Restart(context.Context) error { return nil }
 
 func (readyService) Reload(context.Context) error { return nil }
 
+func (readyService) Stop(context.Context) error { return nil }
+
 func (readyService) Node(context.Context, string) deploy.Node {
 	return deploy.Node{Running: true, Ready: true, Orders: true, Votes: true}
 }
