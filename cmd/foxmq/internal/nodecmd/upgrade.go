@@ -26,12 +26,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const upgradeLong = `Install FILE, a .deb, an .rpm or a Linux program of 0.7.0 or later, on the hosts of SITE, or
-only on those named. Your ssh must reach them as root, or with sudo for any command.
+const upgradeLong = `Install FILE on the hosts of SITE, or only on those named. FILE is a .deb, an .rpm or a program for
+Linux, of release 0.7.0 or later. Your ssh must reach the hosts as root, or as a user who may run
+any command with sudo and no password.
 
-The command checks that FILE fits each host, and saves a backup. Each node in turn is then drained,
-upgraded and started, once the cluster can spare it. One that does not return gets its old program
-back if the machine level allows that, and the command stops. You can run it again.`
+The command checks that FILE fits each host, and saves a backup without the history. Each node in
+turn is then drained, upgraded and started, once the cluster can spare it. One that does not return
+gets its old program back if the machine level allows that, and the command stops. After a failure
+or an interruption, run it again.`
 
 // backupPrefix begins the name of the backup that an upgrade saves.
 const backupPrefix = "before-upgrade-"
