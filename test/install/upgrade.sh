@@ -11,10 +11,8 @@ has_all_acknowledged() {
 }
 
 echo "release 0.6.0 makes a site with a follower"
-for i in 0 1 2 3 4; do
-  quietly on $i apt purge -y foxmq
-  quietly on $i apt install -y ./foxmq-0.6.0-linux-"$arch".deb
-done
+for i in 0 1 2 4; do quietly on $i apt purge -y foxmq; done
+for i in 0 1 2 3 4; do quietly on $i apt install -y ./foxmq-0.6.0-linux-"$arch".deb; done
 on 0 cp /usr/bin/foxmq foxmq-0.6.0
 on 5 rm -r site enough
 quietly on 5 ./foxmq-0.6.0 setup site "$net.2" "$net.3" "$net.4" "$net.5"
