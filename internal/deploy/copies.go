@@ -42,27 +42,32 @@ func (r *run) checkCopy() error {
 		message += "\n  " + namesOf(hostsOf[text]) + ": " + harmless(text)
 	}
 	return hint.With(errors.New(message),
-		"deploy the newer copy, or bring this one up to date; to undo all that, add --overwrite")
+		"deploy the newer copy, or bring this one up to date; if you mean to undo that, as with a revert, add --overwrite")
 }
 
 // undone says what the change undoes of the work of another copy. It adds warnings for new versions, which
 // may come from a pipeline's fresh checkout as well as from an edit of an old copy.
 func (h *host) undone() (said []string) {
 	for _, name := range h.change.Remove {
-		if len(h.Earlier[name]) == 0 {
+		switch {
+		case len(h.Earlier[name]) == 0:
 			said = append(said, name+" is removed, and this copy has never had it")
+		case !h.hasSeen(name) && !slices.Contains(h.edited, name):
+			h.warnOfOtherCopy(name)
 		}
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(h.change.Write)) {
+		isNew := !h.has(name) && len(pastOf(h.files.Delivered, name).Replaced) == 0
 		switch {
-		case slices.Contains(h.edited, name), h.hasSeen(name), name == tlsFile && h.onlyRenews():
-		case h.isOlder(name):
+		case isNew, slices.Contains(h.edited, name), name == tlsFile && h.onlyRenews():
+		case h.hasSeen(name) && !h.isOlderByDate(name):
+		case !h.hasSeen(name) && h.isOlder(name):
 			said = append(said, name+" goes back to an earlier version")
-			if present, known := h.outlineOf(name); known {
+			if present, known := h.askOutline(name); known {
 				said = append(said, firstOf(revivedOver(name, h.Files[name], present))...)
 			}
-		case h.has(name) && (hasEntries(name) || pastOf(h.files.Delivered, name).Times == 0):
+		default:
 			h.warnOfOtherCopy(name)
 		}
 	}
@@ -79,7 +84,7 @@ func (h *host) hasSeen(name string) bool {
 	}
 
 	needed := 1
-	isComplete := len(h.Earlier[name]) < setup.MaxEarlier
+	isComplete := len(h.Earlier[name]) < setup.MaxListed
 	if p := pastOf(h.files.Delivered, name); p.Version == version && isComplete {
 		needed = max(1, p.Times)
 	}
@@ -88,14 +93,13 @@ func (h *host) hasSeen(name string) bool {
 
 // isOlder reports whether the site's version of a file is older than what the host has.
 func (h *host) isOlder(name string) bool {
-	p := pastOf(h.files.Delivered, name)
-	if slices.Contains(p.Replaced, h.change.Wanted[name]) {
-		return true
-	}
+	return slices.Contains(pastOf(h.files.Delivered, name).Replaced, h.change.Wanted[name]) || h.isOlderByDate(name)
+}
 
-	// Until a site has told the host the file's past, there are only the dates.
+// isOlderByDate is all that can be known until a site has told the host the file's past.
+func (h *host) isOlderByDate(name string) bool {
 	since, isKnown := h.Since[name]
-	return p.Times == 0 && isKnown && h.files.Written[name].After(since)
+	return pastOf(h.files.Delivered, name).Times == 0 && isKnown && h.files.Written[name].After(since)
 }
 
 // onlyRenews reports whether the two certificates have the same key and names. Any copy may renew one.
@@ -120,8 +124,8 @@ func certifiedNames(cert *x509.Certificate) []string {
 	return slices.Compact(names)
 }
 
-// outlineOf asks the host for the outline of a file. Release 0.6.0 does not tell.
-func (h *host) outlineOf(name string) (_ outline, known bool) {
+// askOutline asks the host for the outline of a file. Release 0.6.0 does not tell.
+func (h *host) askOutline(name string) (_ outline, known bool) {
 	if !hasEntries(name) || !h.has(name) {
 		return outline{}, true
 	}
@@ -131,7 +135,7 @@ func (h *host) outlineOf(name string) (_ outline, known bool) {
 
 func (h *host) warnOfOtherCopy(name string) {
 	lost := "its changes"
-	if present, known := h.outlineOf(name); known && hasEntries(name) {
+	if present, known := h.askOutline(name); known && hasEntries(name) {
 		keys := differing(outlineOf(name, h.Files[name]), present)
 		if len(keys) == 0 {
 			return

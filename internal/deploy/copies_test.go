@@ -98,12 +98,41 @@ func TestAnOlderCopyUndoesNothingUnasked(t *testing.T) {
 	}
 }
 
+func TestALongLivedSiteStillKnowsItsOlderCopy(t *testing.T) {
+	inCluster(t, "a", func(w *world) {
+		for i := range 2 * setup.MaxEarlier {
+			w.spread("users.toml", fmt.Sprint("# ", i))
+			w.noteVersions()
+		}
+		w.deploys("users.toml", onlyBob, bobAndEve)
+		useOlder := w.copyOfSite()
+		w.deploys("users.toml", onlyBob)
+
+		useOlder()
+		w.fails(Config{}, undoes, `"eve"`)
+	})
+}
+
+func TestAnEarlierJobOfAPipelineDoesNotUndoARevert(t *testing.T) {
+	inCluster(t, "a", func(w *world) {
+		w.deploys("users.toml", onlyBob)
+		checkOut := w.copyOfSite()
+		w.deploys("users.toml", bobAndEve)
+		checkOut()
+		w.succeeds(Config{Overwrite: []string{AllHosts}})
+
+		checkOut()
+		w.spread("users.toml", bobAndEve)
+		w.fails(Config{}, undoes, `"eve"`)
+	})
+}
+
 func TestACopyMayGoBackToItsOwnVersions(t *testing.T) {
 	inCluster(t, "a", func(w *world) {
 		w.deploys("secrets/x", "one", "", "one", "two", "", "one")
 
 		// The site's list is full, and drops a time at which it had the host's version.
-		for range setup.MaxEarlier / 2 {
+		for range setup.MaxListed / 2 {
 			w.spread("secrets/x", "one")
 			w.spread("secrets/x", "two")
 		}
@@ -161,7 +190,7 @@ func TestFreshCheckoutsDeployNewVersions(t *testing.T) {
 func TestThePastKeepsTheLatestVersions(t *testing.T) {
 	var p past
 	for i := range 2 * maxReplaced {
-		p = p.then(fmt.Sprint(i+1), []string{fmt.Sprint(i)}, []string{"of a stale checkout"})
+		p = p.after(fmt.Sprint(i+1), []string{fmt.Sprint(i)}, []string{"of a stale checkout"})
 	}
 	if len(p.Replaced) != maxReplaced || p.Replaced[0] != fmt.Sprint(maxReplaced) {
 		t.Errorf("the past is %+v", p)
@@ -169,15 +198,23 @@ func TestThePastKeepsTheLatestVersions(t *testing.T) {
 }
 
 func TestAnEditOfAnOlderCopyIsWarnedOf(t *testing.T) {
-	inCluster(t, "a", func(w *world) {
-		w.deploys("users.toml", bobAndEve)
-		useOlder := w.copyOfSite()
-		w.deploys("users.toml", onlyBob)
+	const edited = bobAndEve + "[users.new]\n"
+	for _, c := range []struct{ file, newer, edit, want string }{
+		{"users.toml", onlyBob, edited, "what it has done to users.eve, users.new\n"},
+		{"users.toml", "", edited, "what it has done to users.bob, users.eve, users.new\n"},
+		{"users.toml", onlyBob, "", "what it has done to users.bob\n"},
+		{"secrets/x", "replaced", edited, "its changes"},
+	} {
+		inCluster(t, "a", func(w *world) {
+			w.deploys(c.file, bobAndEve)
+			useOlder := w.copyOfSite()
+			w.deploys(c.file, c.newer)
 
-		useOlder()
-		w.spread("users.toml", bobAndEve+"[users.new]\n")
-		w.succeeds(Config{}, "a: users.toml is from another copy", "has done to users.eve, users.new\n")
-	})
+			useOlder()
+			w.spread(c.file, c.edit)
+			w.succeeds(Config{AllowOutage: true}, "a: "+c.file+" is from another copy", c.want)
+		})
+	}
 }
 
 func TestAHostLearnsItsPast(t *testing.T) {

@@ -143,8 +143,7 @@ func (w *world) noteVersions() {
 			now[name] = setup.Digest(data)
 		}
 		for name, version := range now {
-			list := slices.Compact(append(d.Earlier[name], version))
-			d.Earlier[name] = list[max(0, len(list)-setup.MaxEarlier):]
+			d.Earlier[name] = setup.AddVersion(d.Earlier[name], version)
 		}
 	}
 }

@@ -23,8 +23,8 @@ const (
 type past struct {
 	Replaced []string `json:"replaced,omitempty"` // the earlier versions, oldest first
 
-	// Version is the present one, and Times says how often the site had it then. A file returns to a
-	// version if a user is added and removed. Times is 0 if the site did not tell.
+	// Version is the present one. A file can return to a version, as when a user is added and removed, so
+	// Times counts how often it has had this one. That is 0 if the site did not tell.
 	Version string `json:"version"`
 	Times   int    `json:"times,omitempty"`
 }
@@ -40,12 +40,15 @@ func pastOf(delivered map[string][]string, name string) (p past) {
 	return p
 }
 
-// then returns the past after a change to a version. The file has had the delivered versions on the
+// after returns the past after a change to a version. The file has had the delivered versions on the
 // host, and the earlier ones in the site.
-func (p past) then(version string, delivered, earlier []string) past {
+func (p past) after(version string, delivered, earlier []string) past {
 	next := past{Version: version, Times: timesOf(earlier, version)}
 	if p.Version == version && p.Times > 0 {
 		next.Times = p.Times // the file stays as it is
+	}
+	if p.Version != version && slices.Contains(p.Replaced, version) && slices.Contains(earlier, version) {
+		next.Times = max(next.Times, 2) // a fresh checkout does not know of the first time
 	}
 
 	// What only the site has had counts as oldest, and so is forgotten first.
@@ -94,7 +97,7 @@ func (c *change) addPast(delivered, earlier map[string][]string) {
 		}
 
 		if mayDeliver(name) && (stays || removed <= maxRemovedFiles) {
-			next := pastOf(delivered, name).then(version, delivered[name], earlier[name])
+			next := pastOf(delivered, name).after(version, delivered[name], earlier[name])
 			text, _ := json.Marshal(next) // it has only texts and a number
 			wanted[pastPrefix+name] = string(text)
 		}

@@ -17,8 +17,9 @@ const (
 	// releases read strictly.
 	earlierFile = ".earlier"
 
-	// MaxEarlier limits the versions of one file.
+	// MaxEarlier limits the different versions of one file, and MaxListed the length of their list.
 	MaxEarlier = 32
+	MaxListed  = 256
 
 	// Removed is the version of a file that is gone. Any other version is a digest.
 	Removed = "removed"
@@ -30,17 +31,32 @@ func Digest(data []byte) string { return digestOf(data) }
 // versions has the list of each file. A version to which a file has returned is listed again.
 type versions map[string][]string
 
-// note adds a version, unless the file has it at present.
 func (v versions) note(name, version string) {
-	list := v[name]
-	if len(list) == 0 && version == Removed || len(list) > 0 && list[len(list)-1] == version {
-		return
+	if len(v[name]) > 0 || version != Removed {
+		v[name] = AddVersion(v[name], version)
 	}
-	list = append(list, version)
-	v[name] = list[max(0, len(list)-MaxEarlier):]
 }
 
-// readEarlier returns the versions by the files' paths. Losing them only makes deploy more careful.
+// AddVersion adds a version to a file's list, unless the file has it at present. It forgets a version
+// with all its entries, since deploy relies on their number.
+func AddVersion(list []string, version string) []string {
+	if len(list) > 0 && list[len(list)-1] == version {
+		return list
+	}
+	list = append(slices.Clone(list), version)
+
+	var recent []string
+	for _, v := range slices.Backward(list) {
+		if len(recent) < MaxEarlier && !slices.Contains(recent, v) {
+			recent = append(recent, v)
+		}
+	}
+	list = slices.DeleteFunc(list, func(v string) bool { return !slices.Contains(recent, v) })
+	return list[max(0, len(list)-MaxListed):]
+}
+
+// readEarlier returns the versions by the files' paths. Without them, deploy takes a return to an earlier
+// version for the work of an older copy of the site.
 func (s *site) readEarlier() versions {
 	text, _ := s.draft.read(earlierFile)
 	var earlier versions
