@@ -2,14 +2,21 @@ package deploy
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node/recovery"
 	"github.com/foxmq/foxmq/internal/setup"
+	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
+
+// hasData reports whether a data directory has been part of a cluster, or has a backup's state.
+func hasData(dir string) bool { return store.ShowsUse(dir) || store.IsRestored(dir) }
 
 // hasTakenPart reports whether a member is or was part of a cluster. A node that only waits for the other
 // founders writes neither data nor a history file.
@@ -25,7 +32,7 @@ func (n *Node) awaitsFounders() bool { return strings.HasSuffix(n.Reason, recove
 // then may their address books be replaced, so that a first deploy can be corrected.
 func (r *run) isUnfounded() bool {
 	members := r.members()
-	if len(members) < container.Count(r.site.Hosts, func(d *setup.Delivery) bool { return d.Member }) {
+	if len(members) < r.clusterSize() {
 		return false
 	}
 
@@ -54,6 +61,20 @@ func (r *run) planFounding() {
 	}
 }
 
+// keepNewBook notes a corrected address book in the site. The founders may have met since the plan.
+func (r *run) keepNewBook(ctx context.Context) error {
+	if !r.hasNewBook {
+		return nil
+	}
+
+	r.refresh(r.members())
+	if slices.ContainsFunc(r.members(), (*host).hasTakenPart) {
+		return hint.With(errors.New("the members have just founded the cluster with their earlier address book"),
+			"foxmq setup shows how to change a running cluster")
+	}
+	return r.site.KeepFoundingBooks(ctx)
+}
+
 // correctBook replaces the address book of an earlier attempt to found the cluster.
 func (h *host) correctBook() {
 	if !h.founds || h.files.Digests[config.AddressBookFile] == setup.Digest(h.Keys.Book) {
@@ -70,6 +91,10 @@ func (h *host) correctBook() {
 func (r *run) noteMissingFounders() {
 	missing := slices.DeleteFunc(slices.Clone(r.hosts), func(h *host) bool { return !h.Member || h.leftOut == nil })
 	present := r.where(func(h *host) bool { return h.Member && h.leftOut == nil && !h.Keys.Joining })
+	asked := container.Count(r.hosts, func(h *host) bool { return h.Member })
+	if asked < r.clusterSize() { // the others may have the cluster's data
+		return
+	}
 	if len(missing) == 0 || len(present) == 0 || slices.ContainsFunc(r.members(), (*host).hasTakenPart) {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/setup"
+	"github.com/foxmq/foxmq/internal/store"
 )
 
 // fakeNetwork finds the same fault on the ways to some addresses.
@@ -151,5 +152,21 @@ func TestABookStaysUnlessAllMembersShowThatNoClusterWasFounded(t *testing.T) {
 				w.hosts["a"].has("address-book.toml", book)
 			})
 		})
+	}
+}
+
+func TestRestoredDataIsNotOfANewCluster(t *testing.T) {
+	dir := t.TempDir()
+	s, err := store.Open(store.Config{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+
+	if hasData(dir) {
+		t.Error("a new directory has data")
+	}
+	if err := s.SetBackupIndex(7, 3); err != nil || !hasData(dir) {
+		t.Errorf("a restored directory has no data: %v", err)
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/setup"
-	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -258,7 +257,7 @@ func (s *session) look(names []string) (*hostFiles, error) {
 	// The check reports mistakes in these files.
 	keys, _ := fs.Glob(s.dir.FS(), "key_*.pem")
 	found.HasKey = len(keys) > 0
-	found.HasData = s.Data != nil && store.ShowsUse(s.Data.DataDir())
+	found.HasData = s.Data != nil && hasData(s.Data.DataDir())
 	text, _ := s.dir.read(config.AddressBookFile)
 	if book, err := addressbook.Parse(config.AddressBookFile, text); err == nil {
 		for _, m := range book.Members {

@@ -161,7 +161,7 @@ func (h *host) planKeys() error {
 	// Without a private key in the site, the host has made its own.
 	hasOther := hasBook && !isListed || lacksKey && h.files.HasKey
 	hasOtherKey := k.KeyFile != "" && !lacksKey && !k.Delivered && h.files.Digests[k.KeyFile] != setup.Digest(k.Key)
-	isOfEarlierSite := h.founds && hasBook && !isListed // whose first deploy has failed
+	isOfEarlierSite := h.founds && hasBook && !isListed && len(h.node.Histories) == 0 // whose first deploy has failed
 	switch {
 	case k.Delivered && !h.sendKey:
 		return hint.With(errors.New("it has lost its address book or key"),

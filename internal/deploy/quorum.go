@@ -17,6 +17,11 @@ func hasQuorum(members []*host) bool {
 	})
 }
 
+// clusterSize returns how many members the site has.
+func (r *run) clusterSize() int {
+	return container.Count(r.site.Hosts, func(d *setup.Delivery) bool { return d.Member })
+}
+
 // checkQuorum fails if the cluster would stop while a host restarts. While planning, it expects the
 // members that come first to be ready by then.
 func (r *run) checkQuorum(h *host, planning bool) error {
@@ -53,7 +58,7 @@ func (r *run) checkQuorum(h *host, planning bool) error {
 		}
 	}
 	if size == 0 { // no node has told
-		size = container.Count(r.site.Hosts, func(d *setup.Delivery) bool { return d.Member })
+		size = r.clusterSize()
 	}
 
 	// The others count if this node sees them. It may not have noticed yet that one has stopped.

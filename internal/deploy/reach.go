@@ -111,13 +111,13 @@ func (h *host) listen() {
 func (r *run) listens(d *setup.Delivery) bool {
 	h := r.hostOf(d)
 	if h == nil || h.files == nil {
-		return d.Keys.Delivered && slices.ContainsFunc(r.site.Hosts, isFollowerOrJoins)
+		return d.Keys.Delivered && slices.ContainsFunc(r.site.Hosts, wasAddedLater)
 	}
 	return h.listens || h.node.Running && !slices.Contains(h.causes, clusterAddrSetting)
 }
 
-// isFollowerOrJoins finds the hosts that show the cluster to have run.
-func isFollowerOrJoins(d *setup.Delivery) bool { return !d.Member || d.Keys.Joining }
+// wasAddedLater reports whether a host shows that the cluster has run.
+func wasAddedLater(d *setup.Delivery) bool { return !d.Member || d.Keys.Joining }
 
 func (r *run) probeFrom(h *host, addrs map[*setup.Delivery]string) {
 	members := slices.DeleteFunc(slices.Clone(r.site.Hosts), func(d *setup.Delivery) bool { return addrs[d] == "" })

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -398,8 +397,8 @@ func (r *restore) start(ctx context.Context) error {
 	r.markUsedKeys()
 	r.remaining.Site = r.site
 	if err := r.each(members, 1, r.troubleOf); err != nil {
-		remedy := cmp.Or(hint.Of(err), "journalctl -u foxmq on a host has its log; mend the cause, and run foxmq deploy")
-		return hint.With(err, "%s", remedy)
+		return hint.With(err, "journalctl -u foxmq on a host has its log; mend the cause, and run foxmq deploy; "+
+			"if you correct a host with foxmq setup, restore again instead")
 	}
 	r.Say("ready: " + namesOf(members))
 	return nil

@@ -22,10 +22,8 @@ const (
 
 // rollOut changes the members first, since a follower may refuse clients while it differs from them.
 func (r *run) rollOut(ctx context.Context) error {
-	if r.hasNewBook {
-		if err := r.site.KeepFoundingBooks(ctx); err != nil {
-			return err
-		}
+	if err := r.keepNewBook(ctx); err != nil {
+		return err
 	}
 
 	members := r.where(func(h *host) bool { return h.Member && h.isDue() })

@@ -48,7 +48,8 @@ type Keys struct {
 	KeyFile     string // "" if the site has no private key
 	Key         []byte
 
-	// FoundingBook takes the place of Book if the cluster was never founded. It is nil if the site knows better.
+	// FoundingBook takes the place of Book if the cluster was never founded. It is nil if the site shows
+	// that the cluster exists.
 	FoundingBook []byte
 
 	Delivered bool // the host has run with them

@@ -21,9 +21,16 @@ func awaitsFounders(ctx context.Context, node Node) bool {
 	return err == nil && strings.HasSuffix(status.Reason, recovery.AwaitsFounders)
 }
 
-// isUnfounded reports whether members answer, and all of these wait to found the cluster.
+// isUnfounded reports whether members answer, and all of these wait to found the cluster. So does one that
+// has lost its disk, so no silent member may stay that has run before.
 func (c *cluster) isUnfounded() bool {
-	return c.members != nil && !slices.ContainsFunc(c.running(), func(a *answer) bool { return !a.awaitsFounders })
+	mayHaveData := func(a *answer) bool {
+		if a.ownKey() != "" {
+			return !a.awaitsFounders
+		}
+		return a.host.Stage == "" && !a.host.removed
+	}
+	return c.members != nil && !slices.ContainsFunc(c.answers, mayHaveData)
 }
 
 // explainFounding says that a change of members or addresses may need no other command than deploy.
@@ -120,7 +127,7 @@ func (all *Deliveries) KeepFoundingBooks(ctx context.Context) error {
 
 	cfg := all.config
 	if cfg.Dir == "" {
-		return nil // they are of no site on a disk
+		return nil // the deliveries were not made by Prepare
 	}
 	cfg.founds = true
 	_, err := Prepare(ctx, cfg, false)

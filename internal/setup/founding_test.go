@@ -46,3 +46,13 @@ func TestNoClusterIsFoundedWithoutOneOfItsFirstMembers(t *testing.T) {
 	f.run(Request{Remove: founders, Members: []string{"e"}})
 	f.expectFounders("")
 }
+
+func TestAWipedMemberIsNoSignOfANewCluster(t *testing.T) {
+	f := foundedSite(t)
+	f.up = founders
+	f.run(Request{})
+
+	f.up = founders[3:]
+	f.reason = "waiting for members 0, 1, 2" + recovery.AwaitsFounders
+	f.run(Request{Remove: []string{"c"}}, "foxmq members remove 2")
+}

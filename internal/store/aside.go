@@ -184,6 +184,9 @@ func ShowsUse(dir string) bool {
 	return isUsed || lastUsed(ListAside(dir)) != ""
 }
 
+// IsRestored reports whether a data directory has a backup's state, from which its cluster has yet to continue.
+func IsRestored(dir string) bool { return exists(filepath.Join(dir, nameBackupIndex)) }
+
 // ListAside returns the directories that were set aside beside a data directory, and then those
 // within it.
 func ListAside(dir string) []string {
