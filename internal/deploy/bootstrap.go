@@ -34,7 +34,7 @@ const workPlaces = "/var/lib /usr/lib"
 
 // bootstrapScript receives a release on its input, takes out the program, and runs that. Its arguments
 // are the release's kind, size and digest, and the places. Each run locks its directory, and removes
-// those that killed runs have left.
+// those that killed runs have left. A directory is empty until it is locked.
 //
 // To mean the same in all login shells, it becomes one line, and has no ', ! or \.
 var bootstrapScript = strings.Join(strings.Fields(fmt.Sprintf(`
@@ -44,7 +44,7 @@ var bootstrapScript = strings.Join(strings.Fields(fmt.Sprintf(`
 	tidy() { rm -rf "$dir"; }; trap tidy EXIT;
 
 	for place; do
-		for left in "$place"/foxmq-upgrade.*; do [ -d "$left" ] && flock -n "$left" rm -rf "$left"; done;
+		for left in "$place"/foxmq-upgrade.*; do [ -e "$left/foxmq" ] && flock -n "$left" rm -rf "$left"; done;
 		dir=$(mktemp -d "$place/foxmq-upgrade.XXXXXX") || continue;
 		exec 9<"$dir"; flock 9;
 		touch "$dir/foxmq" && chmod 755 "$dir" "$dir/foxmq" && [ -x "$dir/foxmq" ] && break;
@@ -95,7 +95,7 @@ func (r *Release) upload(stream io.WriteCloser) error {
 	for part := range slices.Chunk(r.data, 32<<10) {
 		_, err := stream.Write(part)
 		if !stalled.Reset(greetingTimeout) {
-			return hint.With(fmt.Errorf("it has taken nothing of the file for %v", greetingTimeout),
+			return hint.With(fmt.Errorf("the upload has stalled for %v", greetingTimeout),
 				"check that ssh reaches it")
 		}
 		if err != nil {

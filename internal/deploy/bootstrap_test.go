@@ -123,6 +123,7 @@ func TestBootstrapRemovesAllButTheDirectoriesInUse(t *testing.T) {
 	place := t.TempDir()
 	for _, name := range []string{"foxmq-upgrade.killed", "foxmq-upgrade.in-use"} {
 		os.Mkdir(filepath.Join(place, name), 0o700)
+		os.WriteFile(filepath.Join(place, name, "foxmq"), nil, 0o700)
 	}
 	inUse, _ := os.Open(filepath.Join(place, "foxmq-upgrade.in-use"))
 	defer inUse.Close()

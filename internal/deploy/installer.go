@@ -73,7 +73,7 @@ func (i *installer) packageFile() string { return filepath.Join(i.dir, "foxmq."+
 // TryPackage implements Installer.
 func (i *installer) TryPackage(ctx context.Context) error {
 	if i.kind == kindRPM {
-		return i.manage(ctx, "rpm", "--upgrade", "--force", "--test")
+		return i.manage(ctx, "rpm", "--upgrade", "--replacepkgs", "--oldpackage", "--test")
 	}
 
 	// The dry run does not read the files, so it would pass a package that is cut off.
@@ -87,9 +87,29 @@ func (i *installer) TryPackage(ctx context.Context) error {
 func (i *installer) InstallPackage(ctx context.Context) error {
 	if i.kind == kindRPM {
 		// Once an old program was put back, rpm counts this version or a later one as installed.
-		return i.manage(ctx, "rpm", "--upgrade", "--force")
+		return i.manage(ctx, "rpm", "--upgrade", "--replacepkgs", "--oldpackage")
 	}
 	return i.manage(ctx, "dpkg", "--install")
+}
+
+// HasPackage implements Installer.
+func (i *installer) HasPackage(ctx context.Context) bool {
+	ask := func(program string, args ...string) string {
+		answer, _ := exec.CommandContext(ctx, program, args...).Output() // without warnings; none if it fails
+		return strings.TrimSpace(string(answer))
+	}
+	if i.kind == kindRPM {
+		offered := ask("rpm", "--query", "--package", i.packageFile())
+		return offered != "" && offered == ask("rpm", "--query", "foxmq")
+	}
+
+	offered := ask("dpkg-deb", "--field", i.packageFile(), "Version")
+	return "installed "+offered == ask("dpkg-query", "--show", "--showformat=${db:Status-Status} ${Version}", "foxmq")
+}
+
+// IsBusy implements Installer. All programs that install a .deb hold that lock.
+func (i *installer) IsBusy() bool {
+	return i.kind == kindDeb && isLocked("/var/lib/dpkg/lock-frontend")
 }
 
 // manage runs a package manager on the package.

@@ -206,7 +206,8 @@ func (s *session) open(ctx context.Context, site string) (err error) {
 	for !tryLock(f) {
 		if !pace.Sleep(ctx, time.Second/4) {
 			_ = f.Close()
-			return hint.With(errors.New("another foxmq deploy is at work there"), "wait for it to end, and try again")
+			return hint.With(errors.New("another foxmq deploy, upgrade or restore is at work there"),
+				"wait for it to end, and try again")
 		}
 	}
 	if err := s.readRecord(site); err != nil {

@@ -11,6 +11,8 @@ import (
 
 func tryLock(*os.File) bool { return true }
 
+func isLocked(string) bool { return false }
+
 func belongsTo(os.FileInfo, Owner) bool { return false }
 
 func runAs(*exec.Cmd, Owner, []int) {}

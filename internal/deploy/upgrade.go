@@ -130,6 +130,7 @@ func (u *upgrade) examine(ctx context.Context, h *host) (err error) {
 	}
 	*u.found[h] = found
 	h.warnings = found.Warnings
+	h.wasReady = h.node.Ready
 	h.mustBeReady = true
 	h.files.Restarted = found.Current && found.Interrupted // the plan counts on its return
 	if !found.Current {

@@ -25,12 +25,12 @@ func (u *upgrade) backUp(ctx context.Context) error {
 
 	if len(sources) == 0 {
 		// Only going on can end the outage that an earlier run has caused.
-		if slices.ContainsFunc(u.hosts, func(h *host) bool { return u.found[h].Interrupted }) {
+		if slices.ContainsFunc(u.members(), func(h *host) bool { return u.found[h].Interrupted }) {
 			u.Warn("no member is ready for a backup; keep the one that the interrupted upgrade has saved")
 			return nil
 		}
 		return hint.With(errors.New("no member is ready for a backup, of "+namesOf(u.members())),
-			"bring the cluster back, name a member that is ready too, or upgrade by hand as in docs/upgrading.md")
+			"that takes a ready member with an admin listener; otherwise upgrade by hand as in docs/upgrading.md")
 	}
 
 	var errs []error

@@ -48,6 +48,7 @@ type upgradeReply struct {
 	// For stepFit and stepStatus.
 	Runs    string           `json:",omitempty"` // the node's version, if it tells
 	Crashes int              `json:",omitempty"`
+	Busy    bool             `json:",omitempty"` // the package manager does other work
 	Level   node.LevelStatus `json:",omitzero"`
 
 	Backup []byte      `json:",omitempty"` // empty at its end
@@ -66,6 +67,12 @@ type Installer interface {
 	TryPackage(ctx context.Context) error
 	InstallPackage(ctx context.Context) error
 	RereadUnit(ctx context.Context) error
+
+	// HasPackage reports whether the package manager has installed the package whole.
+	HasPackage(ctx context.Context) bool
+
+	// IsBusy reports whether the package manager would refuse the package because it does other work.
+	IsBusy() bool
 
 	// Crashes returns how often the service has restarted by itself since Service.Restart.
 	Crashes(ctx context.Context) int
@@ -129,6 +136,7 @@ func (s *session) describeProgram(ctx context.Context, r *upgradeReply) {
 	defer cancel()
 
 	r.Crashes = s.Installer.Crashes(ctx)
+	r.Busy = s.Installer.IsBusy()
 	if client, err := s.Installer.Admin(s.token()); err == nil {
 		answer, _, _ := client.Status(ctx) // Node reports why it does not answer
 		r.Runs = answer.Version
@@ -148,9 +156,9 @@ func (s *session) fit(ctx context.Context, r *upgradeReply) error {
 
 	// The file alone does not tell, since it may have been copied there without a restart.
 	s.describeProgram(ctx, r)
-	n := s.node(ctx)
+	isInstalled := l.hasNewProgram() && (!l.IsPackage || s.Installer.HasPackage(ctx))
 	isSuspect := r.Interrupted && r.Crashes > 0
-	r.Current = n.Running && (n.Silent || r.Runs == l.Version) && !isSuspect && l.hasNewProgram()
+	r.Current = isInstalled && r.Runs == l.Version && !isSuspect
 
 	if !r.Current {
 		if r.Warnings, err = s.checkRelease(ctx, &l); err != nil {
@@ -239,7 +247,7 @@ func (s *session) install(ctx context.Context) error {
 
 	// Otherwise a package would restart the node itself, and hide a failure.
 	if err := s.Service.Stop(ctx); err != nil {
-		return err
+		return errors.Join(err, s.startAgain(ctx))
 	}
 	s.upgrade.drained = nil
 
@@ -252,7 +260,14 @@ func (s *session) install(ctx context.Context) error {
 	if err == nil && !l.hasNewProgram() {
 		err = fmt.Errorf("%s is not the new program after the installation", l.Program)
 	}
-	return errors.Join(err, s.Service.Restart(ctx))
+	return errors.Join(err, s.startAgain(ctx))
+}
+
+// startAgain starts the node also if the request has used up its time.
+func (s *session) startAgain(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), serviceTimeout)
+	defer cancel()
+	return s.Service.Restart(ctx)
 }
 
 // keepsWayBack reports whether the way back of an interrupted upgrade is better than the installed
@@ -279,12 +294,12 @@ func (s *session) goBack(ctx context.Context) error {
 
 	// While the node runs, it may promise the next level.
 	if err := s.Service.Stop(ctx); err != nil {
-		return err
+		return errors.Join(err, s.startAgain(ctx))
 	}
 	s.upgrade.drained = nil
 
 	if _, err := s.Installer.CheckWith(ctx, oldOf(l.Program)); err != nil {
-		_ = s.Service.Restart(ctx) // the operator knows that it has trouble
+		_ = s.startAgain(ctx) // the operator knows that it has trouble
 		return errors.New("foxmq check of the old program fails:" + quoteLog(err.Error()))
 	}
 
@@ -292,5 +307,5 @@ func (s *session) goBack(ctx context.Context) error {
 	if err == nil && files.Exists(oldOf(l.Unit)) {
 		err = s.Installer.RereadUnit(ctx)
 	}
-	return errors.Join(err, s.Service.Restart(ctx))
+	return errors.Join(err, s.startAgain(ctx))
 }

@@ -56,6 +56,7 @@ type fakeMachine struct {
 	drainedAt time.Time // zero unless it drains
 	refuses   string    // the version that cannot read its data
 	unfit     bool
+	busyUntil time.Time
 }
 
 // inFleet runs a test with ready hosts that run oldProgram.
@@ -250,6 +251,12 @@ func (m *fakeMachine) InstallPackage(context.Context) error {
 	m.command("configure", func() { m.put("usr/unit", "unit of "+program) })
 	return nil
 }
+
+func (m *fakeMachine) HasPackage(context.Context) bool {
+	return m.get("usr/unit") == "unit of "+m.get("new")
+}
+
+func (m *fakeMachine) IsBusy() bool { return time.Now().Before(m.busyUntil) }
 
 func (m *fakeMachine) RereadUnit(context.Context) error { return nil }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -17,9 +18,9 @@ func (u *upgrade) rollOut(ctx context.Context) error {
 
 	for h := u.next(); h != nil; h = u.next() {
 		// Without a quorum, the earlier hosts may become ready only once this one works.
-		isAwaited := h.Member && (!h.node.Running || u.found[h].Interrupted) && !hasQuorum(u.members())
-		if !isAwaited {
-			if err := u.makeWay(ctx, h); err != nil {
+		othersWaitForIt := h.Member && (!h.node.Running || u.found[h].Interrupted) && !hasQuorum(u.members())
+		if !othersWaitForIt {
+			if err := u.prepareStop(ctx, h); err != nil {
 				return err
 			}
 		}
@@ -49,25 +50,29 @@ func (u *upgrade) next() *host {
 	}
 
 	u.refresh(u.hosts)
+	const stopped, interrupted, notVoting, follower, voting = 0, 1, 2, 3, 4
 	turn := func(h *host) int {
 		switch {
 		case !h.Member:
-			return 3
+			return follower
 		case !h.node.Running:
-			return 0
+			return stopped
 		case !h.node.Votes && u.found[h].Interrupted:
-			return 1
+			return interrupted
 		case !h.node.Votes && hasQuorum(u.members()):
-			return 2
+			return notVoting
 		}
-		return 4
+		return voting
 	}
 	return slices.MinFunc(due, func(a, b *host) int { return turn(a) - turn(b) })
 }
 
-// makeWay returns when the hosts before one are well, and its node may stop.
-func (u *upgrade) makeWay(ctx context.Context, h *host) error {
+// prepareStop returns when the hosts before one are well, and its node may stop.
+func (u *upgrade) prepareStop(ctx context.Context, h *host) error {
 	if err := u.confirm(ctx); err != nil {
+		return err
+	}
+	if err := u.awaitManager(ctx, h); err != nil {
 		return err
 	}
 	u.refresh([]*host{h})
@@ -91,6 +96,23 @@ func (u *upgrade) makeWay(ctx context.Context, h *host) error {
 	}
 	if err := u.awaitQuorum(ctx, h); err != nil {
 		return hintOnOutage(err)
+	}
+	return nil
+}
+
+// awaitManager waits while a host's package manager does other work, such as unattended upgrades.
+func (u *upgrade) awaitManager(ctx context.Context, h *host) error {
+	told := false
+	isFree := u.poll(ctx, nil, u.Timeout, func() bool {
+		answer, _ := h.upgrade(stepStatus) // refresh finds a lost host
+		if answer.Busy && !told {
+			told = true
+			u.Say(h.Name + ": waiting; its package manager is busy")
+		}
+		return !answer.Busy
+	})
+	if !isFree {
+		return hint.With(fmt.Errorf("stopped at %s: its package manager is busy", h.Name), "upgrade again when it has ended")
 	}
 	return nil
 }
@@ -132,29 +154,20 @@ func (u *upgrade) install(ctx context.Context, h *host) error {
 	return nil
 }
 
-// confirm waits until all upgraded hosts are well. Otherwise it takes those back that have failed.
+// confirm waits until all upgraded hosts are well. Otherwise it takes those back that have failed. It
+// begins with the nodes that are down, since the others may be waiting for them.
 func (u *upgrade) confirm(ctx context.Context) error {
-	var unready *host // the latest, for which the others may be waiting
-	told := time.Now()
-	u.poll(ctx, u.upgraded, u.Timeout, func() bool {
-		unready = nil
-		for _, h := range u.upgraded {
-			if h.trouble() != nil {
-				unready = h
-			}
-		}
-		if unready != nil && time.Since(told) >= patience/2 {
-			told = time.Now()
-			u.Say(fmt.Sprintf("%s: waiting; %v", unready.Name, unready.trouble()))
-		}
-		return unready == nil || slices.ContainsFunc(u.upgraded, func(h *host) bool { return !h.node.Running })
-	})
-
-	if err := u.giveUpCrashed(ctx); err != nil {
-		return err
+	var errs []error
+	failed := u.awaitUpgraded(ctx)
+	for failed != nil && !failed.node.Running {
+		errs = append(errs, u.giveUp(ctx, failed, failed.trouble()))
+		failed = u.awaitUpgraded(ctx)
 	}
-	if unready != nil {
-		return u.giveUp(ctx, unready, unready.trouble())
+	if failed != nil {
+		errs = append(errs, u.giveUp(ctx, failed, failed.trouble()))
+	}
+	if err := errors.Join(errors.Join(errs...), u.giveUpCrashed(ctx)); err != nil {
+		return err
 	}
 
 	for _, h := range u.upgraded {
@@ -166,17 +179,44 @@ func (u *upgrade) confirm(ctx context.Context) error {
 	return nil
 }
 
-// giveUpCrashed begins with the nodes that are down, since the quorum may rest on those that run again.
+// awaitUpgraded returns nil once all upgraded hosts are ready. Otherwise it returns one that has stopped,
+// or else the latest that is not ready, for which the others may be waiting.
+func (u *upgrade) awaitUpgraded(ctx context.Context) (failed *host) {
+	told := time.Now()
+	u.poll(ctx, u.upgraded, u.Timeout, func() bool {
+		if failed = container.Find(u.upgraded, func(h *host) bool { return !h.node.Running }); failed != nil {
+			return true
+		}
+
+		for _, h := range u.upgraded {
+			if h.trouble() != nil {
+				failed = h
+			}
+		}
+		if failed != nil && time.Since(told) >= patience/2 {
+			told = time.Now()
+			u.Say(fmt.Sprintf("%s: waiting; %v", failed.Name, failed.trouble()))
+		}
+		return failed == nil
+	})
+	return failed
+}
+
+// giveUpCrashed takes back the nodes that run again after a crash, unless the quorum rests on them.
 func (u *upgrade) giveUpCrashed(ctx context.Context) error {
+	crashed := errors.New("it has crashed with the new program")
+
 	var errs []error
 	for _, h := range slices.Clone(u.upgraded) {
-		if !h.node.Running {
-			errs = append(errs, u.giveUp(ctx, h, h.trouble()))
+		if answer, _ := h.upgrade(stepStatus); answer.Crashes <= u.found[h].Crashes { // refresh finds a lost host
+			continue
 		}
-	}
-	for _, h := range slices.Clone(u.upgraded) {
-		if answer, _ := h.upgrade(stepStatus); answer.Crashes > u.found[h].Crashes { // refresh finds a lost host
-			errs = append(errs, u.giveUp(ctx, h, errors.New("it has crashed with the new program")))
+
+		if u.awaitQuorum(ctx, h) == nil {
+			errs = append(errs, u.giveUp(ctx, h, crashed))
+		} else {
+			u.Warn(h.Name + " keeps the new program, since going back would cost the quorum")
+			errs = append(errs, u.failure(h, crashed))
 		}
 	}
 	return errors.Join(errs...)
@@ -202,11 +242,25 @@ func (u *upgrade) giveUp(ctx context.Context, h *host, cause error) error {
 		if u.found[h].IsPackage {
 			u.Warn(h.Name + ": its package manager may list the new version until the next upgrade")
 		}
+		if !h.Member && u.membersAreUpgraded() {
+			u.Warn(h.Name + " closes its clients when the machine level rises, unless it is upgraded by then")
+		}
 		u.end(h)
 	}
+	return u.failure(h, cause)
+}
 
-	return hint.With(fmt.Errorf("stopped at %s: %w", h.Name, cause),
-		"journalctl -u foxmq on that host has its log; mend the cause, or raise --timeout, and upgrade again")
+func (u *upgrade) membersAreUpgraded() bool {
+	return container.Count(u.upgraded, func(h *host) bool { return h.Member }) == u.clusterSize()
+}
+
+// failure returns the error that ends the run.
+func (u *upgrade) failure(h *host, cause error) error {
+	remedy := "journalctl -u foxmq on that host has its log; mend the cause, or raise --timeout, and upgrade again"
+	if others := u.where((*host).isDue); !h.wasReady && len(others) > 0 {
+		remedy += "; it was not ready before either, so you may name only the others: " + namesOf(others)
+	}
+	return hint.With(fmt.Errorf("stopped at %s: %w", h.Name, cause), "%s", remedy)
 }
 
 // end removes a host's way back.

@@ -149,6 +149,63 @@ func TestUpgradePutsTheOldProgramBack(t *testing.T) {
 	}
 }
 
+func TestGoingBackKeepsTheQuorum(t *testing.T) {
+	inFleet(t, four, func(f *fleet) {
+		// While a crashes once, d fails.
+		time.AfterFunc(10*time.Second, func() { f.hosts["d"].Stop(f.t.Context()) })
+		f.stops(newProgram+crashesLater, Config{}, "a keeps the new program", "it has crashed")
+		f.stopped("a d")
+		if f.outage {
+			t.Error("the quorum was lost")
+		}
+	})
+}
+
+func TestAHostThatIsNotReadyGoesBackBeforeOneThatHasCrashed(t *testing.T) {
+	inFleet(t, four, func(f *fleet) {
+		a, b := f.machines["a"], f.machines["b"]
+		time.AfterFunc(16*time.Second, func() { // b has just started
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			a.crashesAt = time.Now()
+			b.frozen = true
+		})
+
+		f.stops(newProgram, Config{})
+		f.stopped("a b b a")
+		f.serve(four, oldProgram)
+		if f.outage {
+			t.Error("the quorum was lost")
+		}
+	})
+}
+
+func TestUpgradeWaitsForThePackageManager(t *testing.T) {
+	inFleet(t, four, func(f *fleet) {
+		f.machines["a"].busyUntil = time.Now().Add(90 * time.Second)
+		f.stops(newProgram, Config{}, "stopped at a: its package manager is busy")
+		f.did("")
+		f.upgrades(newProgram, Config{}, "a: waiting; its package manager")
+	})
+}
+
+func TestUpgradeInstallsAPackageWhoseProgramRunsAlready(t *testing.T) {
+	inFleet(t, four, func(f *fleet) {
+		f.isPackage = false
+		f.upgrades(newProgram, Config{})
+		f.isPackage = true
+		f.upgrades(newProgram, Config{})
+		f.serve(four, newProgram)
+	})
+}
+
+func TestUpgradeNamesTheWayPastAHostThatWasNotReady(t *testing.T) {
+	inFleet(t, four, func(f *fleet) {
+		f.machines["c"].running = false
+		f.stops(newProgram+neverReady, Config{}, "name only the others: a, b, d")
+	})
+}
+
 func TestUpgradeKeepsTheNewProgramIfTheLevelDemandsIt(t *testing.T) {
 	inFleet(t, "a", func(f *fleet) {
 		a := f.machines["a"]

@@ -2,7 +2,6 @@ package nodecmd
 
 import (
 	"bufio"
-	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
@@ -77,11 +76,24 @@ func NewUpgrade() *cobra.Command {
 		cfg.Dial = release.SSH(*user)
 		cfg.DescribeLevel = describe.Level
 		cfg.SaveBackup = func(from io.Reader) (string, error) {
-			return saveBackup(cmp.Or(*backupDir, filepath.Join(dir, "backups")), from)
+			if *backupDir != "" {
+				return saveBackup(*backupDir, from)
+			}
+			return saveBackupInSite(dir, from)
 		}
 		return deploy.Upgrade(cmd.Context(), cfg, site)
 	}
 	return cmd
+}
+
+// saveBackupInSite keeps the backup out of git, where many have their site.
+func saveBackupInSite(site string, from io.Reader) (string, error) {
+	dir := filepath.Join(site, "backups")
+	path, err := saveBackup(dir, from)
+	if ignore := filepath.Join(dir, ".gitignore"); err == nil && !files.Exists(ignore) {
+		err = files.Write(files.File{Path: ignore, Data: []byte("*\n"), Mode: 0o644})
+	}
+	return path, err
 }
 
 // saveBackup writes a backup to a new file, which appears only if the backup is complete. The name has
@@ -121,9 +133,9 @@ func NewUpgradeHost() *cobra.Command {
 		}
 
 		// When the connection breaks, an installation must go on, and a drain must be undone.
-		unheeded := make(chan os.Signal, 1)
-		signal.Notify(unheeded, syscall.SIGPIPE, syscall.SIGHUP)
-		defer signal.Stop(unheeded)
+		ignored := make(chan os.Signal, 1)
+		signal.Notify(ignored, syscall.SIGPIPE, syscall.SIGHUP, syscall.SIGTERM)
+		defer signal.Stop(ignored)
 
 		return machine.Serve(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout())
 	}
