@@ -15,12 +15,14 @@ for i in 0 1 2 4; do quietly on $i apt purge -y foxmq; done
 for i in 0 1 2 3 4; do quietly on $i apt install -y ./foxmq-0.6.0-linux-"$arch".deb; done
 on 0 cp /usr/bin/foxmq foxmq-0.6.0
 on 5 rm -r site enough
+on 5 sed -i.today /RemoteCommand/d /root/.ssh/config # 0.6.0 fails with it
 quietly on 5 ./foxmq-0.6.0 setup site "$net.2" "$net.3" "$net.4" "$net.5"
 quietly operator ./foxmq-0.6.0 deploy site
 operator ./foxmq-0.6.0 user add --cluster alice secret
 operator ./foxmq-0.6.0 user permit --cluster alice 'all state' 'all counted/#'
 quietly operator ./foxmq-0.6.0 setup site --follower "$net.6"
 quietly operator ./foxmq-0.6.0 deploy site
+on 5 mv /root/.ssh/config.today /root/.ssh/config
 
 : >"$work/acknowledged"
 # shellcheck disable=SC2016 # the inner shell expands it
