@@ -176,7 +176,8 @@ var examples = map[string][]string{
 	"found":     {"foxmq found --admin-addr a:9883"},
 	"backup":    {"foxmq backup monday.backup", "foxmq backup monday.backup --history"},
 	"restore": {
-		"foxmq restore monday.backup --check", "foxmq restore monday.backup site", "foxmq restore monday.backup foxmq.d",
+		"foxmq restore monday.backup --check", "foxmq restore monday.backup site",
+		"foxmq restore monday.backup foxmq.d",
 	},
 	"log verify": {"foxmq log verify foxmq.d/data/0"},
 	"log repair": {"foxmq log repair foxmq.d/data/0"},

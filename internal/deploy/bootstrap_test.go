@@ -27,7 +27,8 @@ func TestReadReleaseGoesByContent(t *testing.T) {
 		os.WriteFile(path, []byte(content), 0o600)
 
 		release, err := ReadRelease(path)
-		if err == nil && string(release.kind) != want || err != nil && !strings.Contains(err.Error()+hint.Of(err), want) {
+		if err == nil && string(release.kind) != want ||
+			err != nil && !strings.Contains(err.Error()+hint.Of(err), want) {
 			t.Errorf("%q: got %v, %v", content, release, err)
 		}
 	}
@@ -106,7 +107,8 @@ func TestBootstrapUnpacksADeb(t *testing.T) {
 		os.MkdirAll(filepath.Dir(filepath.Join(dir, "tree", name)), 0o755)
 		os.WriteFile(filepath.Join(dir, "tree", name), []byte(text), 0o755)
 	}
-	if said, err := runProgram(exec.Command("dpkg-deb", "--nocheck", "-Zgzip", "-b", dir+"/tree", dir+"/file")); err != nil {
+	build := exec.Command("dpkg-deb", "--nocheck", "-Zgzip", "-b", dir+"/tree", dir+"/file")
+	if said, err := runProgram(build); err != nil {
 		t.Fatal(said, err)
 	}
 

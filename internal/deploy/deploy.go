@@ -5,7 +5,8 @@
 // lock and the record, checks and writes the files, and commands the service (systemd.go).
 //
 // The plan also guards against an older copy of the site (copies.go, past.go), and prepares first starts
-// (founding.go, reach.go, probe.go).
+// (founding.go, reach.go, probe.go). An upgrade (upgrade.go) and a restore (restore.go) are other runs over the
+// same connections.
 package deploy
 
 import (

@@ -38,7 +38,8 @@ func restoreOnEmptyHosts(t *testing.T, ofBackup, ofSite *addressbook.Book) *rest
 	r.backup = &Backup{File: &backup.File{Founding: ofBackup, List: booklist.Of(ofBackup)}}
 	for i, m := range ofSite.Members {
 		d := &setup.Delivery{Name: m.Addr[:1], Member: true}
-		d.Keys = setup.Keys{Book: textOf(t, ofSite), KeyFile: addressbook.KeyFile(i), Key: []byte("key"), Delivered: true}
+		d.Keys = setup.Keys{Book: textOf(t, ofSite), KeyFile: addressbook.KeyFile(i), Delivered: true}
+		d.Keys.Key = []byte("key")
 		d.Keys.Fingerprint = addressbook.Fingerprint(m.Key)
 		r.hosts = append(r.hosts, &host{Delivery: d, files: &hostFiles{}})
 	}

@@ -46,7 +46,7 @@ func (s *systemd) MakeDataDir(ctx context.Context) error {
 // CheckWithoutData implements Data.
 func (s *systemd) CheckWithoutData(ctx context.Context, dir string) ([]string, error) {
 	if s.movesData(dir) {
-		return nil, hint.With(errors.New("the site's data-dir is not the host's, so the node would start without the backup"),
+		return nil, hint.With(errors.New("the site's data-dir is not the host's, so the node would start empty"),
 			"give both the same data-dir, or name it in the ExecStart of %s", unitName)
 	}
 

@@ -112,7 +112,8 @@ func (u *upgrade) awaitManager(ctx context.Context, h *host) error {
 		return !answer.Busy
 	})
 	if !isFree {
-		return hint.With(fmt.Errorf("stopped at %s: its package manager is busy", h.Name), "upgrade again when it has ended")
+		return hint.With(fmt.Errorf("stopped at %s: its package manager is busy", h.Name),
+			"upgrade again when it has ended")
 	}
 	return nil
 }

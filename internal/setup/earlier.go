@@ -17,9 +17,11 @@ const (
 	// releases read strictly.
 	earlierFile = ".earlier"
 
-	// MaxEarlier limits the different versions of one file, and MaxListed the length of their list.
+	// MaxEarlier limits the different versions of one file.
 	MaxEarlier = 32
-	MaxListed  = 256
+
+	// MaxListed limits the list of a file that keeps returning to its versions.
+	MaxListed = 256
 
 	// Removed is the version of a file that is gone. Any other version is a digest.
 	Removed = "removed"

@@ -56,7 +56,7 @@ type restoreFlags struct {
 func NewRestore(site Site) *cobra.Command {
 	var o foxmq.Options
 	settings := nodeconfig.Bind(&o)
-	cmd := cmdline.NewCommand("restore FILE [SITE|CONFIG_DIR]", "Restore a backup on a site's hosts, or on a stopped node")
+	cmd := cmdline.NewCommand("restore FILE [SITE|CONFIG_DIR]", "Restore a backup on a site's hosts or a stopped node")
 	cmd.Long = restoreLong
 
 	var f restoreFlags

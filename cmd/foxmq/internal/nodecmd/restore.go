@@ -30,7 +30,8 @@ func NewSiteRestore() *SiteRestore {
 	s := &SiteRestore{flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
 	s.flags.BoolVarP(&s.yes, "yes", "y", false, "for a site: do not ask before data is replaced")
 	s.flags.StringSliceVar(&s.cfg.Overwrite, "overwrite", nil, "for a site: as in foxmq deploy, on these `hosts`")
-	s.flags.DurationVar(&s.cfg.Timeout, "timeout", 3*time.Minute, "for a site: how long a node may take to become ready")
+	s.flags.DurationVar(&s.cfg.Timeout, "timeout", 3*time.Minute,
+		"for a site: how long a node may take to become ready")
 	s.flags.StringVar(&s.user, "user", "", "for a site: log in with this `name` (default: as ssh is configured)")
 	return s
 }
@@ -94,7 +95,8 @@ func (s *SiteRestore) startFollowers(cmd *cobra.Command, dir string, remaining d
 	}
 	if len(remaining.Uninvited) > 0 {
 		s.cfg.Say("inviting " + strings.Join(remaining.Uninvited, ", "))
-		if _, err := setup.Run(cmd.Context(), siteConfig(dir), &setup.Request{Followers: remaining.Uninvited}); err != nil {
+		request := &setup.Request{Followers: remaining.Uninvited}
+		if _, err := setup.Run(cmd.Context(), siteConfig(dir), request); err != nil {
 			return err
 		}
 	}
