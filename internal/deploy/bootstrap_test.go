@@ -13,15 +13,21 @@ import (
 )
 
 func TestReadReleaseGoesByContent(t *testing.T) {
+	program, err := os.ReadFile("/proc/self/exe")
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for content, want := range map[string]string{
-		"!<arch>\ndebian-binary   ": "deb",
-		"\xed\xab\xee\xdb\x03":      "rpm",
-		"\x7fELF\x02":               "program",
-		"#!/bin/sh":                 "program",
-		"\x1f\x8b\x08":              "unpack it",
-		"\xcf\xfa\xed\xfe":          "macOS",
-		"<html>":                    "neither",
-		"":                          "neither",
+		"!<arch>\ndebian-binary   ":        "deb",
+		"\xed\xab\xee\xdb\x03":             "rpm",
+		string(program):                    "program",
+		string(program[:len(program)-100]): "lacks its end",
+		"#!/bin/sh":                        "program",
+		"\x1f\x8b\x08":                     "unpack it",
+		"\xcf\xfa\xed\xfe":                 "macOS",
+		"<html>":                           "neither",
+		"":                                 "neither",
 	} {
 		path := filepath.Join(t.TempDir(), "file")
 		os.WriteFile(path, []byte(content), 0o600)
@@ -29,7 +35,7 @@ func TestReadReleaseGoesByContent(t *testing.T) {
 		release, err := ReadRelease(path)
 		if err == nil && string(release.kind) != want ||
 			err != nil && !strings.Contains(err.Error()+hint.Of(err), want) {
-			t.Errorf("%q: got %v, %v", content, release, err)
+			t.Errorf("%.20q: want %s, got %v", content, want, err)
 		}
 	}
 }

@@ -134,16 +134,16 @@ func (h *host) askOutline(name string) (_ outline, known bool) {
 }
 
 func (h *host) warnOfOtherCopy(name string) {
-	lost := "its changes"
+	difference := ""
 	if present, known := h.askOutline(name); known && hasEntries(name) {
 		keys := differing(outlineOf(name, h.Files[name]), present)
 		if len(keys) == 0 {
 			return
 		}
-		lost = "what it has done to " + harmless(strings.Join(firstOf(keys), ", "))
+		difference = "; they differ in " + harmless(strings.Join(firstOf(keys), ", "))
 	}
 	h.warnings = append(h.warnings,
-		fmt.Sprintf("%s is from another copy of the site; if that one is newer, this undoes %s", name, lost))
+		name+" is from another copy of the site; if that one is newer, this undoes its changes"+difference)
 }
 
 func firstOf(texts []string) []string {

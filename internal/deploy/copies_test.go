@@ -200,9 +200,9 @@ func TestThePastKeepsTheLatestVersions(t *testing.T) {
 func TestAnEditOfAnOlderCopyIsWarnedOf(t *testing.T) {
 	const edited = bobAndEve + "[users.new]\n"
 	for _, c := range []struct{ file, newer, edit, want string }{
-		{"users.toml", onlyBob, edited, "what it has done to users.eve, users.new\n"},
-		{"users.toml", "", edited, "what it has done to users.bob, users.eve, users.new\n"},
-		{"users.toml", onlyBob, "", "what it has done to users.bob\n"},
+		{"users.toml", onlyBob, edited, "they differ in users.eve, users.new\n"},
+		{"users.toml", "", edited, "they differ in users.bob, users.eve, users.new\n"},
+		{"users.toml", onlyBob, "", "they differ in users.bob\n"},
 		{"secrets/x", "replaced", edited, "its changes"},
 	} {
 		inCluster(t, "a", func(w *world) {

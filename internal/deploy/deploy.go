@@ -260,6 +260,12 @@ func (h *host) propose() error {
 	checked, err := h.conn.call(request{Op: opPropose, Change: &h.change})
 	h.warnings = append(h.warnings, checked.Warnings...)
 	h.planAction(checked.Settings)
+
+	// A restore may leave a follower so. The members must be ready before they can invite it.
+	if err != nil && !h.Member && !h.Existing && !h.node.Running && h.Files[joinFile] == nil {
+		h.leftOut = hint.With(err, "foxmq setup with --follower %s invites it; then deploy again", h.Name)
+		return nil
+	}
 	return err
 }
 

@@ -130,5 +130,5 @@ func (d directory) describe(err error) error {
 	if err != nil {
 		err = fmt.Errorf("%s: %w", d.Name(), err)
 	}
-	return hint.On(err, syscall.ENOSPC, "make room on that disk, and deploy again")
+	return hint.On(err, syscall.ENOSPC, "make room on that disk, and try again")
 }

@@ -170,3 +170,14 @@ func TestRestoredDataIsNotOfANewCluster(t *testing.T) {
 		t.Errorf("a restored directory has no data: %v", err)
 	}
 }
+
+func TestAFollowerWithoutAnInvitationHoldsUpNoMember(t *testing.T) {
+	inCluster(t, "a f", func(w *world) {
+		w.hosts["f"].running = false
+		w.site.Hosts[1].Files["foxmq.toml"] = []byte(failsCheck)
+		w.spread("users.toml", onlyBob)
+
+		w.fails(Config{}, "f was left out", "--follower f")
+		w.did("reload a")
+	})
+}

@@ -2,8 +2,10 @@ package deploy
 
 import (
 	"bytes"
+	"debug/elf"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -49,6 +51,8 @@ func ReadRelease(path string) (*Release, error) {
 		return &Release{kindDeb, data}, nil
 	case begins("\xed\xab\xee\xdb"):
 		return &Release{kindRPM, data}, nil
+	case begins("\x7fELF") && isCutOff(data):
+		return nil, hint.With(fmt.Errorf("%s is damaged, or lacks its end", path), "copy or download it again")
 	case begins("\x7fELF"), begins("#!"):
 		return &Release{kindProgram, data}, nil
 	case begins("\x1f\x8b"), begins("PK"):
@@ -57,4 +61,12 @@ func ReadRelease(path string) (*Release, error) {
 		return nil, hint.With(fmt.Errorf("%s is a program for macOS or Windows", path), remedy)
 	}
 	return nil, hint.With(fmt.Errorf("%s is neither a package nor a program", path), remedy)
+}
+
+// isCutOff reports whether a program lacks a part that its headers name. It may start all the same.
+func isCutOff(program []byte) bool {
+	f, err := elf.NewFile(bytes.NewReader(program))
+	return err != nil || slices.ContainsFunc(f.Sections, func(s *elf.Section) bool {
+		return s.Type != elf.SHT_NOBITS && s.Offset+s.FileSize > uint64(len(program))
+	})
 }

@@ -217,8 +217,8 @@ func (r *restore) start(ctx context.Context) error {
 	r.markUsedKeys()
 	r.remaining.Site = r.site
 	if err := r.each(members, 1, r.troubleOf); err != nil {
-		return hint.With(err, "journalctl -u foxmq on a host has its log; mend the cause, and run foxmq deploy; "+
-			"if you correct a host with foxmq setup, restore again instead")
+		return hint.With(err, "they wait until all reach each other over UDP; journalctl -u foxmq has a host's log; "+
+			"mend the cause, and run foxmq deploy; only after setup's --rename or --remove, restore again")
 	}
 	r.Say("ready: " + namesOf(members))
 	return nil

@@ -89,7 +89,7 @@ func (u *upgrade) plan(ctx context.Context) error {
 	u.warnOnce()
 	if err != nil {
 		if fit := u.where(func(h *host) bool { return h.leftOut == nil }); len(fit) > 0 {
-			u.Say("to go on with only the hosts that it fits, name them after the file: " + namesOf(fit))
+			u.Say("to go on with only the hosts that are in order, name them after the file: " + namesOf(fit))
 		}
 		return err
 	}

@@ -183,6 +183,10 @@ func (s *session) checkRelease(ctx context.Context, l *Layout) (warnings []strin
 	if err != nil {
 		return nil, errors.New("foxmq check of the new program fails:" + quoteLog(err.Error()))
 	}
+	if !l.IsPackage && l.Program == packagedProgram && files.Exists(l.Unit) {
+		warnings = append(warnings,
+			"a program replaces the package's, and the package manager keeps listing the old version")
+	}
 	return warnings, nil
 }
 

@@ -62,7 +62,7 @@ func (s *SiteRestore) Restore(cmd *cobra.Command, dir string, b *deploy.Backup, 
 		err = s.startFollowers(cmd, dir, remaining)
 	}
 	if err != nil && remaining.Site != nil && len(remaining.Followers) > 0 {
-		s.cfg.Warn("do not restore again for the followers; " + howToStartFollowers(dir, remaining))
+		s.cfg.Warn(howToStartFollowers(dir, remaining))
 	}
 	if err != nil {
 		return err
@@ -118,5 +118,5 @@ func howToStartFollowers(dir string, remaining deploy.Remaining) string {
 		commands = fmt.Sprintf("foxmq setup %s --follower %s && %s",
 			shell.QuotePath(dir), strings.Join(remaining.Uninvited, ","), commands)
 	}
-	return "once the members are ready, this starts them: " + commands
+	return "once the members are ready, this starts the followers: " + commands
 }
