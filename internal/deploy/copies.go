@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ func (h *host) undone() (said []string) {
 		switch {
 		case len(h.Earlier[name]) == 0:
 			said = append(said, name+" is removed, and this copy has never had it")
-		case !h.hasSeen(name) && !slices.Contains(h.edited, name):
+		case !h.hasSeen(name) && !h.buildsOnHost(name) && !slices.Contains(h.edited, name):
 			h.warnOfOtherCopy(name)
 		}
 	}
@@ -67,7 +68,7 @@ func (h *host) undone() (said []string) {
 			if present, known := h.askOutline(name); known {
 				said = append(said, firstOf(revivedOver(name, h.Files[name], present))...)
 			}
-		default:
+		case h.isOlderByDate(name), !h.buildsOnHost(name):
 			h.warnOfOtherCopy(name)
 		}
 	}
@@ -89,6 +90,12 @@ func (h *host) hasSeen(name string) bool {
 		needed = max(1, p.Times)
 	}
 	return timesOf(h.Earlier[name], version) >= needed
+}
+
+// buildsOnHost reports whether the site's version of a file directly follows the one that the host has.
+func (h *host) buildsOnHost(name string) bool {
+	versions := append([]string{setup.Removed}, h.Earlier[name]...)
+	return len(versions) > 1 && versions[len(versions)-2] == cmp.Or(h.files.Digests[name], setup.Removed)
 }
 
 // isOlder reports whether the site's version of a file is older than what the host has.

@@ -93,6 +93,7 @@ func TestAnOlderCopyUndoesNothingUnasked(t *testing.T) {
 				w.succeeds(Config{Overwrite: []string{AllHosts}, AllowOutage: true}, c.want)
 				w.hosts["f"].has("users.toml", string(w.site.Hosts[1].Files["users.toml"]))
 				w.succeeds(Config{}, "f: up to date")
+				w.deploys("users.toml", onlyBob+"[users.later]\n")
 			})
 		})
 	}

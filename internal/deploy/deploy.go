@@ -262,8 +262,9 @@ func (h *host) propose() error {
 	h.planAction(checked.Settings)
 
 	// A restore may leave a follower so. The members must be ready before they can invite it.
-	if err != nil && !h.Member && !h.Existing && !h.node.Running && h.Files[joinFile] == nil {
-		h.leftOut = hint.With(err, "foxmq setup with --follower %s invites it; then deploy again", h.Name)
+	isUninvited := !h.Member && !h.Existing && !h.node.Running && h.Files[joinFile] == nil
+	if err != nil && !isLost(err) && isUninvited {
+		h.leftOut = hint.With(err, "it has no invitation; foxmq setup with --follower %s makes one", h.Name)
 		return nil
 	}
 	return err

@@ -73,7 +73,7 @@ func (i *installer) packageFile() string { return filepath.Join(i.dir, "foxmq."+
 // TryPackage implements Installer.
 func (i *installer) TryPackage(ctx context.Context) error {
 	if i.kind == kindRPM {
-		return i.manage(ctx, "rpm", "--upgrade", "--replacepkgs", "--oldpackage", "--test")
+		return i.manage(ctx, "rpm", "--upgrade", "--force", "--test")
 	}
 
 	// The dry run does not read the files, so it would pass a package that is cut off.
@@ -87,7 +87,7 @@ func (i *installer) TryPackage(ctx context.Context) error {
 func (i *installer) InstallPackage(ctx context.Context) error {
 	if i.kind == kindRPM {
 		// Once an old program was put back, rpm counts this version or a later one as installed.
-		return i.manage(ctx, "rpm", "--upgrade", "--replacepkgs", "--oldpackage")
+		return i.manage(ctx, "rpm", "--upgrade", "--force")
 	}
 	return i.manage(ctx, "dpkg", "--install")
 }

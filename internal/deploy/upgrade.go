@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/config"
@@ -89,7 +90,7 @@ func (u *upgrade) plan(ctx context.Context) error {
 	u.warnOnce()
 	if err != nil {
 		if fit := u.where(func(h *host) bool { return h.leftOut == nil }); len(fit) > 0 {
-			u.Say("to go on with only the hosts that are in order, name them after the file: " + namesOf(fit))
+			u.Say("to go on with only the hosts that are in order, name them after the file: " + asArguments(fit))
 		}
 		return err
 	}
@@ -106,6 +107,8 @@ func (u *upgrade) plan(ctx context.Context) error {
 	}
 	return nil
 }
+
+func asArguments(hosts []*host) string { return strings.ReplaceAll(namesOf(hosts), ",", "") }
 
 func hintOnOutage(err error) error {
 	return hint.With(err, "add --allow-outage, or bring the other members back; "+
@@ -161,6 +164,11 @@ func (u *upgrade) sumUp() {
 	hasIt := func(h *host) bool { return slices.Contains(u.upgraded, h) || h.action == nothing }
 	if done := u.where(hasIt); len(done) > 0 {
 		u.Say(fmt.Sprintf("with %s: %s", u.found[done[0]].Version, namesOf(done)))
+	}
+	for _, h := range u.where(hasIt) {
+		if !h.node.Ready {
+			u.Warn(h.Name + " has the new program, but is not known to be ready: " + h.node.Reason)
+		}
 	}
 	if rest := u.where((*host).isDue); len(rest) > 0 {
 		u.Say("not changed: " + namesOf(rest))

@@ -34,9 +34,6 @@ func (u *upgrade) rollOut(ctx context.Context) error {
 
 	for _, h := range u.hosts {
 		u.end(h)
-		if !h.node.Ready {
-			u.Warn(h.Name + " has the new program, but is not known to be ready: " + h.node.Reason)
-		}
 	}
 	return nil
 }
@@ -259,7 +256,7 @@ func (u *upgrade) membersAreUpgraded() bool {
 func (u *upgrade) failure(h *host, cause error) error {
 	remedy := "journalctl -u foxmq on that host has its log; mend the cause, or raise --timeout, and upgrade again"
 	if others := u.where((*host).isDue); !h.wasReady && len(others) > 0 {
-		remedy += "; it was not ready before either, so you may name only the others: " + namesOf(others)
+		remedy += "; it was not ready before either, so you may name only the others: " + asArguments(others)
 	}
 	return hint.With(fmt.Errorf("stopped at %s: %w", h.Name, cause), "%s", remedy)
 }

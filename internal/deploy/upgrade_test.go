@@ -39,7 +39,7 @@ func TestUpgradeGoesHostByHost(t *testing.T) {
 
 func TestUpgradeChangesNothingUnlessAllIsFit(t *testing.T) {
 	for want, prepare := range map[string]func(f *fleet){
-		"name them after the file: a, b, d": func(f *fleet) { f.machines["c"].unfit = true },
+		"name them after the file: a b d":   func(f *fleet) { f.machines["c"].unfit = true },
 		"c: no route to host":               func(f *fleet) { f.machines["c"].unreachable = true },
 		"c: foxmq check of the new program": func(f *fleet) { f.machines["c"].refuses = "v2" },
 		"backup from d: no checkpoint":      func(f *fleet) { f.noBackup = true },
@@ -202,7 +202,7 @@ func TestUpgradeInstallsAPackageWhoseProgramRunsAlready(t *testing.T) {
 func TestUpgradeNamesTheWayPastAHostThatWasNotReady(t *testing.T) {
 	inFleet(t, four, func(f *fleet) {
 		f.machines["c"].running = false
-		f.stops(newProgram+neverReady, Config{}, "name only the others: a, b, d")
+		f.stops(newProgram+neverReady, Config{}, "name only the others: a b d")
 	})
 }
 

@@ -25,7 +25,8 @@ func NewStatus() *cobra.Command {
 		Short: "Show the state of the cluster, as reported by one or more nodes",
 		Long: `Show the state of running nodes, one line for each. The exit code is 1 if a node does not answer.
 Without an address, the command asks the node in FOXMQ_ADMIN_ADDR, or those in FOXMQ_ADMIN, of which
-one answer is enough, or else the node on this machine.
+one answer is enough, or else the node on this machine. From a directory of tokens, each node is
+sent only its own.
 
 A second table shows the members that were not asked, as the other nodes see them: whether they are
 connected and for how long, how far their clocks are ahead, and the highest machine level that they

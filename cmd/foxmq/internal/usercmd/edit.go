@@ -41,7 +41,7 @@ func newUserRemove() *cobra.Command {
 	var path string
 	cmd := cmdline.NewCommand("remove USERNAME", "Remove a user from users.toml, or from the whole cluster")
 	cmd.Long = `Remove a user from users.toml, or with --cluster from the whole cluster. Nodes close the user's
-connections within about a second.
+connections within about a second. The rest of the file is not changed.
 
 A certificate, a trusted network or a user source can still admit the name; only a ban or revocation
 locks it out. The user's rules and limits still limit such logins, until it is added again or "foxmq
@@ -65,7 +65,8 @@ func newUserPasswd() *cobra.Command {
 		"Give a user of users.toml, or of the whole cluster, a new password")
 	cmd.Long = `Give a user of users.toml, or with --cluster of the whole cluster, a new password. Without PASSWORD,
 the command prompts for it or, if standard input is not a terminal, reads it from the first line.
-Nodes close the connections that used the old password within about a second.`
+Nodes close the connections that used the old password within about a second. The rest of the file
+is not changed.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := secrets.check(cmd, args); err != nil {
 			return err
