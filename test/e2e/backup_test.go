@@ -46,14 +46,14 @@ func TestBackup(t *testing.T) {
 
 	// One restored node only catches up, so the cluster must still know a repeat.
 	c.Kill(1)
-	restore(t, "Restoring all nodes", c, 1, file)
+	restore(t, "Without a site", c, 1, file)
 	c.Restart(1)
 	expectRetained(t, c)
 	pulse(t, c, false)
 
 	c.Kill(0, 1, 2, 3)
 	for i := range c.Nodes {
-		restore(t, "Restoring all nodes", c, i, file)
+		restore(t, "Without a site", c, i, file)
 	}
 	for i := range c.Nodes {
 		c.Restart(i)
@@ -178,7 +178,7 @@ func follow(t *testing.T, chapter string, c *cluster.Cluster, node int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, found := strings.Cut(string(page), "\n## "+chapter+"\n")
+	_, text, found := strings.Cut(string(page), "## "+chapter+"\n")
 	text, _, _ = strings.Cut(text, "\n##")
 	commands := 0
 	for line := range strings.Lines(text) {
