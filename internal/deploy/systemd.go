@@ -94,13 +94,18 @@ func (s *systemd) Check(ctx context.Context, dir string) ([]string, error) {
 // check runs foxmq check of any program as the service would run it. The error has its output.
 func (s *systemd) check(ctx context.Context, program, dir string) ([]string, error) {
 	args := slices.Concat([]string{"check"}, relocate(s.args, dir))
+	said, err := runProgram(s.asService(ctx, program, dir, args...))
+	return warningsIn(said), err
+}
+
+// asService returns a command with the service's user and variables. These name dir as the
+// configuration directory.
+func (s *systemd) asService(ctx context.Context, program, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = relocate(s.env, dir)
 	cmd.Dir = s.workingDir
 	runAs(cmd, s.owner, s.groups)
-
-	said, err := runProgram(cmd)
-	return warningsIn(said), err
+	return cmd
 }
 
 // usualInASite finds the warnings that need no action. Setup reports a move until all members know it.

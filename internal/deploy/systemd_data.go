@@ -51,7 +51,7 @@ func (s *systemd) CheckWithoutData(ctx context.Context, dir string) ([]string, e
 	}
 
 	args := slices.Concat([]string{"check"}, relocate(s.args, dir), []string{"--data-dir", NoData(s.DataDir())})
-	said, err := runProgram(s.asService(ctx, dir, args...))
+	said, err := runProgram(s.asService(ctx, s.program, dir, args...))
 	if err != nil {
 		return nil, errors.New("foxmq check refuses the new files:" + quoteLog(err.Error()))
 	}
@@ -71,7 +71,7 @@ func (s *systemd) movesData(dir string) bool {
 
 // CheckBackup implements Data.
 func (s *systemd) CheckBackup(ctx context.Context, backup io.Reader) error {
-	cmd := s.asService(ctx, packagedDir, "restore", "--check", "-")
+	cmd := s.asService(ctx, s.program, packagedDir, "restore", "--check", "-")
 	cmd.Stdin = backup
 	if _, err := runProgram(cmd); err != nil {
 		return errors.New("its foxmq refuses the backup:" + quoteLog(err.Error()))
@@ -81,7 +81,7 @@ func (s *systemd) CheckBackup(ctx context.Context, backup io.Reader) error {
 
 // Restore implements Data.
 func (s *systemd) Restore(ctx context.Context, backup io.Reader, dir string, as RestoreOptions) (string, error) {
-	cmd := s.asService(ctx, dir, "restore", "-", dir, "--data-dir", s.DataDir(), "--"+IgnoreDataFlag)
+	cmd := s.asService(ctx, s.program, dir, "restore", "-", dir, "--data-dir", s.DataDir(), "--"+IgnoreDataFlag)
 	cmd.Stdin = backup
 	if as.NewCluster {
 		cmd.Args = append(cmd.Args, "--new-cluster")
@@ -102,14 +102,4 @@ func (s *systemd) Restore(ctx context.Context, backup io.Reader, dir string, as 
 		return "", errors.New("foxmq restore has failed:" + quoteLog(err.Error()))
 	}
 	return said, nil
-}
-
-// asService returns a command of the node's program, with the service's user and variables. These name
-// dir as the configuration directory.
-func (s *systemd) asService(ctx context.Context, dir string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, s.program, args...)
-	cmd.Env = relocate(s.env, dir)
-	cmd.Dir = s.workingDir
-	runAs(cmd, s.owner, s.groups)
-	return cmd
 }
