@@ -53,7 +53,7 @@ func (h *host) undone() (said []string) {
 		switch {
 		case len(h.Earlier[name]) == 0:
 			said = append(said, name+" is removed, and this copy has never had it")
-		case !h.hasSeen(name) && !h.buildsOnHost(name) && !slices.Contains(h.edited, name):
+		case !h.hasSeen(name) && !slices.Contains(h.edited, name):
 			h.warnOfOtherCopy(name)
 		}
 	}

@@ -218,6 +218,17 @@ func TestAnEditOfAnOlderCopyIsWarnedOf(t *testing.T) {
 	}
 }
 
+func TestRemovingAFileThatAnotherCopyHasPutBackIsWarnedOf(t *testing.T) {
+	inCluster(t, "a", func(w *world) {
+		w.deploys("secrets/x", "one", "")
+		useOlder := w.copyOfSite()
+		w.deploys("secrets/x", "one")
+
+		useOlder()
+		w.succeeds(Config{}, "secrets/x is from another copy")
+	})
+}
+
 func TestAHostLearnsItsPast(t *testing.T) {
 	inCluster(t, "a", func(w *world) {
 		a := w.hosts["a"]
