@@ -58,6 +58,9 @@ type Claim = client.Claim
 // Tx is one attempt of Client.Transact. See [client.Tx].
 type Tx = client.Tx
 
+// Bid is a won bid that lasts while its client is connected. See [client.Bid].
+type Bid = client.Bid
+
 // Owned is a retained message that lasts while its client is connected. See [client.Owned].
 type Owned = client.Owned
 

@@ -164,37 +164,50 @@ func (c *Client) untilClosed(ctx context.Context, f func(context.Context) error)
 // condition. The change takes effect at most once. ErrUncertain means that ctx ended, or 100
 // seconds passed, before it was known whether it did.
 func (c *Client) Update(ctx context.Context, name string, change func(*Message) error) (Place, error) {
-	for {
-		r, err := c.Get(ctx, name)
-		if err != nil {
-			return Place{}, err
-		}
-
-		m := r.Message
-		// Earlier releases stored properties such as foxmq-delay like any others. The cluster would
-		// follow them if they were published again.
-		m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return mqtt.IsInstruction(p.Name) })
-		if err := change(&m); err != nil {
-			return Place{}, err
-		}
-		if m.Topic != name || m.Delay != 0 || !m.At.IsZero() || m.Cancel != "" {
-			return Place{}, errors.New("foxmq: an update cannot change the topic or use a timer")
-		}
-
-		unchanged := IfUnchanged("", r.Place)
-		m.If = append([]Condition{unchanged}, m.If...)
-		m.QoS = 1
-		m.Retain = true
-		m.Once = cmp.Or(m.Once, rand.Text()) // a resent message must not take effect twice
-
-		window, cancel := context.WithTimeout(ctx, mqttclient.ResendWindow)
-		at, err := c.Publish(window, m)
-		cancel()
-
-		// Begin again only if somebody else has changed the topic.
-		conflict, ok := errors.AsType[*ConflictError](err)
-		if !ok || conflict.Condition != unchanged {
-			return at, err
-		}
+	at, outdated, err := c.tryUpdate(ctx, name, change, "")
+	for outdated {
+		at, outdated, err = c.tryUpdate(ctx, name, change, name)
 	}
+	return at, err
+}
+
+// tryUpdate makes one attempt, which is outdated if somebody else has changed the topic. With a
+// contested topic, it first waits for its turn.
+func (c *Client) tryUpdate(
+	ctx context.Context, name string, change func(*Message) error, contested string,
+) (_ Place, outdated bool, _ error) {
+	turn, err := c.turns.take(ctx, contested)
+	if err != nil {
+		return Place{}, false, c.failed("update", name, err)
+	}
+	defer turn.end()
+
+	r, err := c.Get(ctx, name)
+	if err != nil {
+		return Place{}, false, err
+	}
+
+	m := r.Message
+	// Earlier releases stored properties such as foxmq-delay like any others. The cluster would
+	// follow them if they were published again.
+	m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return mqtt.IsInstruction(p.Name) })
+	if err := turn.run(func() error { return change(&m) }); err != nil {
+		return Place{}, false, err
+	}
+	if m.Topic != name || m.Delay != 0 || !m.At.IsZero() || m.Cancel != "" {
+		return Place{}, false, errors.New("foxmq: an update cannot change the topic or use a timer")
+	}
+
+	unchanged := IfUnchanged("", r.Place)
+	m.If = append([]Condition{unchanged}, m.If...)
+	m.QoS = 1
+	m.Retain = true
+	m.Once = cmp.Or(m.Once, rand.Text()) // a resent message must not take effect twice
+
+	window, cancel := context.WithTimeout(ctx, mqttclient.ResendWindow)
+	defer cancel()
+	at, err := c.Publish(window, m)
+
+	conflict, ok := errors.AsType[*ConflictError](err)
+	return at, ok && conflict.Condition == unchanged, err
 }

@@ -34,7 +34,8 @@
 //   - [Client.First] decides who wins a task.
 //   - [Client.Transact] changes several values together.
 //   - [Client.List] reads the values of a filter, and [Client.Watch] follows them.
-//   - [Client.Own] keeps a value for as long as the program is connected.
+//   - [Client.Own] keeps a value for as long as the program is connected, and
+//     [Client.OwnFirst] a won bid.
 //   - [Client.Hold] and [Client.Claim] take a lock or elect a leader.
 //   - [Client.Work] takes jobs from a queue.
 //

@@ -104,7 +104,7 @@ func (o *Owned) write(ctx context.Context, value []byte) error {
 		return o.client.publicError(err)
 	}
 
-	err = o.publish(ctx, value, Property{mqtt.UntilProperty, "connection"})
+	err = o.client.retainOwned(ctx, o.topic, value, Property{mqtt.UntilProperty, "connection"})
 	if err == nil || errors.Is(err, ErrUncertain) {
 		o.value = value
 	}
@@ -115,10 +115,10 @@ func (o *Owned) write(ctx context.Context, value []byte) error {
 	return err
 }
 
-// publish retains a message without an ID: on a new connection, a repetition must take effect.
-func (o *Owned) publish(ctx context.Context, value []byte, instruction Property) error {
-	m := Message{Topic: o.topic, Payload: value, QoS: 1, Retain: true, Properties: []Property{instruction}}
-	sent, err := o.client.send(ctx, m, (*mqttclient.Publisher).SendAnyOrder)
+// retainOwned retains a message without an ID: on a new connection, a repetition must take effect.
+func (c *Client) retainOwned(ctx context.Context, name string, value []byte, instruction Property) error {
+	m := Message{Topic: name, Payload: value, QoS: 1, Retain: true, Properties: []Property{instruction}}
+	sent, err := c.send(ctx, m, (*mqttclient.Publisher).SendAnyOrder)
 	if err == nil {
 		_, err = sent.Wait(ctx)
 	}
@@ -167,8 +167,12 @@ func (o *Owned) remove() error {
 	if o.value == nil {
 		return nil
 	}
+	return o.client.deleteOwned(o.topic, "mine")
+}
 
-	err := o.publish(o.client.ctx, nil, Property{mqtt.IfProperty, "mine"})
+// deleteOwned deletes an owned value if a condition holds. It fails only if the value stays.
+func (c *Client) deleteOwned(name string, condition Condition) error {
+	err := c.retainOwned(c.ctx, name, nil, Property{mqtt.IfProperty, string(condition)})
 	replaced := errors.As(err, new(*ConflictError))
 	if replaced || !errors.As(err, new(*ReasonError)) { // any other failure means that the connection ends
 		return nil

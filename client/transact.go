@@ -23,7 +23,8 @@ type Tx struct {
 
 // Transact reads up to 16 topics at one position in the order, and calls change. It then publishes
 // what that has written, as PublishAll does, if all the topics are unchanged. Otherwise it begins
-// again after a short pause, so change may be called many times. It needs machine level 8.
+// again after a short pause, so change may be called many times. The client's repeated attempts to
+// write one topic take turns. It needs machine level 8.
 // If it sets only one value, that may be as large as any message.
 //
 // Transact returns the positions of the messages, or the error of change, or a *ConflictError for
@@ -31,33 +32,64 @@ type Tx struct {
 // whether they did, and after any other error they did not.
 func (c *Client) Transact(ctx context.Context, topics []string, change func(*Tx) error) ([]Place, error) {
 	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
-	subject := strings.Join(topics, ", ")
 
 	backoff := pace.Backoff{Min: 5 * time.Millisecond, Max: 250 * time.Millisecond, Jitter: 1}
+	var last attempt
 	for {
-		tx, err := c.begin(ctx, topics)
-		if err != nil {
-			return nil, c.failed("transact: read", subject, err)
-		}
-		unchanged := tx.writes.If
-
-		err = change(tx)
-		if tx.err != nil {
-			return nil, c.failed("transact on", subject, tx.err)
-		}
-		if err != nil || len(tx.writes.Messages) == 0 {
-			return nil, err
-		}
-
-		at, err := c.commit(ctx, tx.writes)
-		conflict, ok := errors.AsType[*ConflictError](err)
-		if !ok || !slices.Contains(unchanged, conflict.Condition) {
-			return at, c.failed("transact: write", tx.writes.topics(), err)
+		var err error
+		last, err = c.tryTransaction(ctx, topics, change, last.contested)
+		if !last.outdated {
+			return last.places, err
 		}
 		if !pace.Sleep(ctx, backoff.Next()) {
-			return nil, c.failed("transact on", subject, ctx.Err())
+			return nil, c.failed("transact on", strings.Join(topics, ", "), ctx.Err())
 		}
 	}
+}
+
+// attempt is the outcome of one attempt of Transact.
+type attempt struct {
+	places    []Place
+	outdated  bool   // a topic has changed since it was read
+	contested string // that topic, if the attempt would have written it too
+}
+
+// tryTransaction makes one attempt. With a contested topic, it first waits for its turn.
+func (c *Client) tryTransaction(
+	ctx context.Context, topics []string, change func(*Tx) error, contested string,
+) (attempt, error) {
+	subject := strings.Join(topics, ", ")
+	turn, err := c.turns.take(ctx, contested)
+	if err != nil {
+		return attempt{}, c.failed("transact on", subject, err)
+	}
+	defer turn.end()
+
+	tx, err := c.begin(ctx, topics)
+	if err != nil {
+		return attempt{}, c.failed("transact: read", subject, err)
+	}
+	unchanged := tx.writes.If
+
+	err = turn.run(func() error { return change(tx) })
+	if tx.err != nil {
+		return attempt{}, c.failed("transact on", subject, tx.err)
+	}
+	if err != nil || len(tx.writes.Messages) == 0 {
+		return attempt{}, err
+	}
+
+	at, err := c.commit(ctx, tx.writes)
+	conflict, ok := errors.AsType[*ConflictError](err)
+	if !ok || !slices.Contains(unchanged, conflict.Condition) {
+		return attempt{places: at}, c.failed("transact: write", tx.writes.topics(), err)
+	}
+
+	changed := topics[slices.Index(unchanged, conflict.Condition)]
+	if !slices.ContainsFunc(tx.writes.Messages, func(m Message) bool { return m.Retain && m.Topic == changed }) {
+		return attempt{outdated: true}, nil
+	}
+	return attempt{outdated: true, contested: changed}, nil
 }
 
 // commit publishes a transaction's writes. A single value needs no atomic publish, which would limit

@@ -79,6 +79,8 @@ export interface Client extends Writer {
   watch(filter: string, options?: WaitOptions): Promise<Watch>
   /** Retains a value for as long as this client is connected. */
   own(topic: string, payload: Payload, options?: WaitOptions): Promise<Owned>
+  /** Like `first`, but a won bid lasts only as long as this client is connected. Resolves to undefined if it has lost. */
+  ownFirst(topic: string, payload: Payload, options?: WaitOptions): Promise<Bid | undefined>
   /** Waits in line, by default without a limit. After a reconnect, the claim is resumed if nobody else has held it. */
   claim(name: string, options?: ClaimOptions): Promise<Claim>
   /**
@@ -187,6 +189,15 @@ export interface Owned {
   readonly topic: string
   set(payload: Payload, options?: WaitOptions): Promise<void>
   /** Deletes the value, unless another client has replaced it. */
+  release(options?: WaitOptions): Promise<void>
+}
+
+/** A won bid. The client bids again after each reconnect. */
+export interface Bid {
+  readonly topic: string
+  /** Resolves to the cause when the bid has ended for good. That is a `conflict` if another client has won. */
+  readonly lost: Promise<FoxMQError>
+  /** Deletes the bid, unless it was replaced. */
   release(options?: WaitOptions): Promise<void>
 }
 

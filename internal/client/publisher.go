@@ -69,6 +69,8 @@ type Sent struct {
 	upload *upload     // that of the latest attempt's connection
 	slow   atomic.Bool // an attempt may have outlasted the keep alive
 
+	connectionEnd <-chan struct{} // see ConnectionEnd
+
 	detached atomic.Bool // see Detach
 }
 
@@ -209,6 +211,10 @@ func (p *Publisher) Finish() {
 
 // Done returns a channel that is closed when the message has its result.
 func (s *Sent) Done() <-chan struct{} { return s.done }
+
+// ConnectionEnd returns a channel that is closed when the connection of the last attempt ends. It
+// may be called once the message has its result.
+func (s *Sent) ConnectionEnd() <-chan struct{} { return s.connectionEnd }
 
 // NoRecipient reports whether the message was sent to $to/<client id>, and its result says that no
 // such client exists. Over a network, only QoS 1 and 2 have such a result.
@@ -394,6 +400,7 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 	}
 	s.tries++
 	s.upload = &c.upload
+	s.connectionEnd = c.Done()
 	s.recognized = s.resending.hasID() && (c.level() >= onceLevel || s.resending.atomic)
 	if s.open {
 		err = c.resume(ctx, s)

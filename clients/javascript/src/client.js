@@ -1,5 +1,6 @@
 // The client puts the parts together. Its calls are described in index.d.ts.
 const { setTimeout: sleep } = require('node:timers/promises')
+const { Bid } = require('./bid')
 const check = require('./check')
 const { Claims } = require('./claims')
 const { QUOTA_EXCEEDED, hasCode, wrap } = require('./errors')
@@ -13,6 +14,7 @@ const { Requester } = require('./replies')
 const { Session, SessionSubscription } = require('./session')
 const { readSettings } = require('./settings')
 const { Subscription } = require('./subscription')
+const { Turns } = require('./turns')
 const { Deferred, ignore } = require('./waiting')
 const { Warnings } = require('./warnings')
 const { Watch } = require('./watch')
@@ -47,7 +49,7 @@ class Client extends Writer {
   /** @param {Link} link */
   constructor (link) {
     const feeds = new Feeds(link)
-    super({ link, publisher: new Publisher(link), reader: new Reader(feeds) })
+    super({ link, publisher: new Publisher(link), reader: new Reader(feeds), turns: new Turns() })
     this.link = link
     this.feeds = feeds
     this.claims = new Claims(this.parts)
@@ -197,6 +199,20 @@ class Client extends Writer {
       if (!known) owned.release().catch(ignore) // the caller has no handle to do it
       throw error
     }
+  }
+
+  /**
+   * @param {string} topic
+   * @param {import('..').Payload} payload
+   * @param {WaitOptions} options
+   */
+  async ownFirst (topic, payload, options = {}) {
+    const value = check.payload(payload)
+    if (value.length === 0) throw new TypeError('a bid must not be empty, because an empty value counts as absent')
+    check.options(options)
+
+    const bid = new Bid(this.parts, check.topic(topic), value)
+    return await bid.place(options) ? bid : undefined
   }
 
   /**

@@ -3,10 +3,16 @@ const check = require('./check')
 const { hasCode } = require('./errors')
 const { single, transaction } = require('./outgoing')
 const { replyTopicOf } = require('./replies')
+const { Turn } = require('./turns')
 
 /**
  * @typedef {import('./waiting').Call} Call
- * @typedef {{ link: import('./link').Link, publisher: import('./publisher').Publisher, reader: import('./reader').Reader }} Parts
+ *
+ * @typedef {object} Parts
+ * @property {import('./link').Link} link
+ * @property {import('./publisher').Publisher} publisher
+ * @property {import('./reader').Reader} reader
+ * @property {import('./turns').Turns} turns
  */
 
 const MESSAGE_OPTIONS = ['if', 'once', 'expiry', 'until', 'contentType', 'responseTopic', 'correlationData', 'properties']
@@ -71,41 +77,47 @@ class Writer {
     check.options(options)
 
     return this.parts.link.call(`finish the transaction on ${JSON.stringify(distinct)}`, options, async (call) => {
+      let turn = new Turn() // the first attempt waits for nobody
       for (let backoff = 4; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
-        const writes = await this.tryTransaction(call, distinct, change)
+        const { writes, contested } = await this.tryTransaction(call, distinct, change, turn).finally(() => turn.end())
         if (writes) return writes
+
         await call.sleep(backoff * Math.random())
+        turn = contested ? await this.parts.turns.take(call, contested) : new Turn()
       }
     })
   }
 
   /**
-   * Resolves to the writes, or to undefined if another client was faster.
+   * Resolves without writes if another call was faster. The topic that has changed is contested if this call writes it too.
    * @param {Call} call
    * @param {string[]} topics
    * @param {import('..').Transaction} change
+   * @param {Turn} turn
+   * @returns {Promise<{ writes?: import('..').Writes, contested?: string }>}
    */
-  async tryTransaction (call, topics, change) {
+  async tryTransaction (call, topics, change, turn) {
     const found = await this.parts.reader.read(call, topics)
     const conditions = topics.map((topic) => `${found.get(topic)?.version ?? 'absent'} ${topic}`)
     const values = Object.fromEntries(topics.map((topic) => [topic, found.get(topic)]))
 
-    const writes = await call.wait(change(values)) ?? {}
+    const writes = await turn.run(() => call.wait(change(values))) ?? {}
     if (typeof writes !== 'object' || Symbol.iterator in writes) {
       throw new TypeError('a transaction must return a plain object of topics and payloads, or nothing')
     }
     if (Object.keys(writes).length === 0) {
       const edited = Object.entries(values).some(([topic, value]) => value !== found.get(topic))
       if (edited) throw new TypeError('a transaction must return its writes, instead of changing its argument')
-      return writes
+      return { writes }
     }
 
     try {
       await this.send(call, transaction(writes, conditions))
-      return writes
+      return { writes }
     } catch (error) {
-      if (hasCode(error, 'conflict')) return undefined
-      throw error
+      if (!hasCode(error, 'conflict')) throw error
+      const changed = topics[conditions.indexOf(error.condition ?? '')]
+      return { contested: changed in writes ? changed : undefined }
     }
   }
 

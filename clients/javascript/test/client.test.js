@@ -9,6 +9,7 @@ describe('the client', { timeout: 600000 }, () => {
   require('./connecting')
   require('./finding')
   require('./writing')
+  require('./bidding')
   require('./reading')
   require('./sharing')
   require('./resuming')

@@ -5,7 +5,7 @@ thread or task (_caller), and enters the client's one background thread (_loop),
 """
 
 from . import aio as aio  # noqa: F401
-from ._blocking import Claim, Client, Owned, Pending, Subscription, Watch, Worker, connect
+from ._blocking import Bid, Claim, Client, Owned, Pending, Subscription, Watch, Worker, connect
 from ._errors import ClaimLost, Closed, Conflict, Denied, Error, NoReply, Refused, TakenOver, Timeout, UnknownOutcome, Unsupported
 from ._message import Job, Message, Payload, Will
 from ._transaction import Values, Writes
@@ -13,7 +13,7 @@ from ._transaction import Values, Writes
 __version__ = "0.7.0"
 
 __all__ = [
-    "Claim", "ClaimLost", "Client", "Closed", "Conflict", "Denied", "Error", "Job", "Message", "NoReply", "Owned", "Payload", "Pending",
-    "Refused", "Subscription", "TakenOver", "Timeout", "UnknownOutcome", "Unsupported", "Values", "Watch", "Will", "Worker", "Writes",
-    "connect",
+    "Bid", "Claim", "ClaimLost", "Client", "Closed", "Conflict", "Denied", "Error", "Job", "Message", "NoReply", "Owned", "Payload",
+    "Pending", "Refused", "Subscription", "TakenOver", "Timeout", "UnknownOutcome", "Unsupported", "Values", "Watch", "Will", "Worker",
+    "Writes", "connect",
 ]

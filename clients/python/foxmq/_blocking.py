@@ -7,6 +7,7 @@ import ssl
 import threading
 from typing import Callable, Iterable, Mapping, TypeVar
 
+from ._bid import AsyncBid
 from ._caller import Threads, block
 from ._claim import AsyncClaim
 from ._client import AsyncClient, check_options
@@ -232,6 +233,11 @@ class Client(Writer):
         """Retain a value that the cluster deletes when the connection ends, and write it again after each reconnect."""
         return Owned(block(self._async.own(topic, value, timeout=timeout)))
 
+    def own_first(self, topic: str, value: Payload, *, timeout: float | None = None) -> Bid | None:
+        """Like first, but a won bid ends with the connection, and is placed again after each reconnect. Return None if it has lost."""
+        bid = block(self._async.own_first(topic, value, timeout=timeout))
+        return Bid(bid) if bid else None
+
     def claim(self, name: str, *, on_waiting: Callable[[], object] | None = None, timeout: float | None = None) -> Claim:
         """Wait until this client holds the name, by default without a limit. A time-out of 0 takes only a free name.
 
@@ -335,6 +341,31 @@ class Owned(Blocking):
         block(self._async.release(timeout=timeout))
 
     def __enter__(self) -> Owned:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+
+class Bid(Blocking):
+    """A won bid that the cluster deletes when its client goes. See Client.own_first."""
+
+    _async: AsyncBid
+
+    def __init__(self, twin: AsyncBid) -> None:
+        super().__init__(twin)
+        self.topic = twin.topic
+
+    @property
+    def lost(self) -> threading.Event:
+        """Is set when the bid has ended for good, also by release."""
+        return self._async._winner.lost
+
+    def release(self, *, timeout: float | None = None) -> None:
+        """Delete the bid, unless it was replaced."""
+        block(self._async.release(timeout=timeout))
+
+    def __enter__(self) -> Bid:
         return self
 
     def __exit__(self, *_: object) -> None:

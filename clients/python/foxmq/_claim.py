@@ -17,6 +17,7 @@ from ._loop import Loop, now, settle
 from ._outbox import Outbox
 from ._packets import Packet
 from ._routes import Routes
+from ._turns import Turns
 from ._window import Window
 from ._writer import AsyncWriter
 
@@ -249,8 +250,8 @@ async def acquire(loop: Loop, claims: Claims, name: str, timeout: float, on_wait
 class AsyncClaim(AsyncWriter, Handle):
     """A name that this client holds. Its writes take effect only while it does. See Client.claim."""
 
-    def __init__(self, loop: Loop, routes: Routes, outbox: Outbox, window: Window, claims: Claims, ticket: Ticket) -> None:
-        super().__init__(loop, routes, outbox, window, ticket)
+    def __init__(self, loop: Loop, routes: Routes, outbox: Outbox, window: Window, turns: Turns, claims: Claims, ticket: Ticket) -> None:
+        super().__init__(loop, routes, outbox, window, turns, ticket)
         self.name = ticket.name
         self._claims = claims
         self._ticket = ticket

@@ -13,6 +13,7 @@ from typing import Awaitable, Callable, Iterable, Mapping, Union, cast
 
 from . import _check as check
 from . import _packets as packets
+from ._bid import AsyncBid, Winner
 from ._caller import Caller, Tasks
 from ._claim import PREFIX, AsyncClaim, Claims, acquire
 from ._connection import GOODBYE_TIMEOUT
@@ -29,6 +30,7 @@ from ._request import Requests
 from ._routes import SHARED, Routes
 from ._session import Session
 from ._subscription import AsyncSubscription, SubscriptionInbox
+from ._turns import Turns
 from ._warnings import Warnings
 from ._watch import AsyncWatch, WatchInbox
 from ._window import Window
@@ -97,7 +99,7 @@ class AsyncClient(AsyncWriter, Handle):
         loop = Loop(timeout, caller)
         self._link = link = Link(loop, options, on_failure=loop.end)
         outbox = Outbox(loop, link)
-        super().__init__(loop, Routes(link), outbox, Window(loop, outbox))
+        super().__init__(loop, Routes(link), outbox, Window(loop, outbox), Turns())
         self._claims = Claims(link, self._outbox)
         self._owned = OwnedValues(loop, link, self._outbox)
         self._session = Session(loop, link, self._routes)
@@ -195,6 +197,16 @@ class AsyncClient(AsyncWriter, Handle):
         )
         return AsyncOwned(self._loop, self._owned, topic, owner)
 
+    async def own_first(self, topic: str, value: Payload, *, timeout: float | None = None) -> AsyncBid | None:
+        """Like first, but a won bid ends with the connection, and is placed again after each reconnect. Return None if it has lost."""
+        payload = check.payload(value)
+        if not payload:
+            raise ValueError("a bid must not be empty, because an empty value counts as absent")
+
+        winner = Winner(self._loop, self._link, self._routes, self._outbox, check.topic(topic), payload)
+        won = await self._loop.call(f"bid on {topic!r:.100}", timeout, winner.place, undo=lambda won: winner.withdraw() if won else None)
+        return AsyncBid(self._loop, winner) if won else None
+
     @opens
     async def claim(self, name: str, *, on_waiting: Callable[[], object] | None = None, timeout: float | None = None) -> AsyncClaim:
         """Wait until this client holds the name, by default without a limit. A time-out of 0 takes only a free name."""
@@ -203,7 +215,7 @@ class AsyncClient(AsyncWriter, Handle):
         check.text(PREFIX + check.topic(name, "the name"), "the name")
         seconds = math.inf if timeout is None else check.seconds(timeout, "timeout")
         ticket = await acquire(self._loop, self._claims, name, seconds, on_waiting)
-        return AsyncClaim(self._loop, self._routes, self._outbox, self._window, self._claims, ticket)
+        return AsyncClaim(self._loop, self._routes, self._outbox, self._window, self._turns, self._claims, ticket)
 
     @opens
     async def work(

@@ -45,6 +45,8 @@ class WrongNode(Denied):
 class Conflict(Refused):
     """A condition of the write does not hold."""
 
+    _condition = ""
+
 
 class ClaimLost(Error):
     """The claim has ended, so the write has had no effect."""

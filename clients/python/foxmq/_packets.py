@@ -91,7 +91,9 @@ class Packet:
 
     def refusal(self, action: str, server: str) -> Refused:
         if condition := self.user.get("foxmq-failed"):
-            return Conflict(f"cannot {action}: the condition {condition!r} does not hold", server, self.code)
+            conflict = Conflict(f"cannot {action}: the condition {condition!r} does not hold", server, self.code)
+            conflict._condition = condition
+            return conflict
         kind = Denied if self.code in (BAD_LOGIN, NOT_AUTHORIZED, BANNED) else Refused
         return kind(f"cannot {action}: {self.reason()}", server, self.code)
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import random
-from typing import Awaitable, Callable, Iterable, Mapping, Optional, Union
+from typing import Awaitable, Callable, Iterable, Iterator, Mapping, Optional, Union
 
 from . import _check as check
 from ._caller import Caller, Signal
@@ -13,6 +14,7 @@ from ._message import Payload
 from ._outbox import Outbox
 from ._read import State, read
 from ._routes import Routes
+from ._turns import Turn, Turns
 from ._write import ATOMIC, AtomicWrite, Fence, Write
 
 Values = dict[str, Optional[bytes]]  # by topic; None if nothing is retained
@@ -25,7 +27,7 @@ MAX_PAUSE = 0.5
 
 
 async def transact(
-    loop: Loop, routes: Routes, outbox: Outbox, fence: Fence | None, topics: Iterable[str], fn: AsyncChange, timeout: float,
+    loop: Loop, routes: Routes, outbox: Outbox, turns: Turns, fence: Fence | None, topics: Iterable[str], fn: AsyncChange, timeout: float,
 ) -> dict[str, bytes]:
     """Run on the program's side."""
     names = list(dict.fromkeys(check.state_filter(check.topic(topic)) for topic in topics))
@@ -41,23 +43,50 @@ async def transact(
             raise Timeout(f"cannot {action} within {timeout:.3g} s: {cause}")
         return left
 
-    pause = 0.0
-    while True:
-        began = now()
-        state = await loop.call(action, time_left(), lambda: read(routes, names))
-        values = await call_change(loop.caller, fn, {topic: state[topic].payload if topic in state else None for topic in names})
-        if not values:
-            return {}
-
-        write = conditional_write(names, state, values, fence)
+    async def take_turn(topic: str) -> Turn:
         try:
-            await loop.call(action, time_left(), lambda: outbox.publish(write))
-            return values
-        except Conflict as conflict:
-            cause = f"other clients keep writing first ({conflict})"
+            return await loop.call(action, time_left(), lambda: turns.take(topic), undo=Turn.end)
+        except Timeout:
+            raise Timeout(f"cannot {action} within {timeout:.3g} s: {cause}") from None
+
+    pause = 0.0
+    contested: str | None = None  # a topic that this call writes, and that has changed during its last attempt
+    while True:
+        turn = await take_turn(contested) if contested else None
+        try:
+            began = now()
+            state = await loop.call(action, time_left(), lambda: read(routes, names))
+            with limiting(loop, turn):
+                values = await call_change(loop.caller, fn, {topic: state[topic].payload if topic in state else None for topic in names})
+            if not values:
+                return {}
+
+            write = conditional_write(names, state, values, fence)
+            try:
+                await loop.call(action, time_left(), lambda: outbox.publish(write))
+                return values
+            except Conflict as conflict:
+                cause = f"other clients keep writing first ({conflict})"
+                changed = conflict._condition.partition(" ")[2]
+                contested = changed if changed in values else None
+        finally:
+            if turn:
+                loop.post(turn.end)
 
         pause = min(max(2 * pause, now() - began), MAX_PAUSE)
         await loop.caller.wait(Signal(), min(random.uniform(0, pause), time_left()))  # nobody sets it
+
+
+@contextlib.contextmanager
+def limiting(loop: Loop, turn: Turn | None) -> Iterator[None]:
+    """End the turn if the program's function takes too long."""
+    if turn:
+        loop.post(turn.change_begins)
+    try:
+        yield
+    finally:
+        if turn:
+            loop.post(turn.change_ends)
 
 
 async def call_change(caller: Caller, fn: AsyncChange, old: Values) -> dict[str, bytes]:

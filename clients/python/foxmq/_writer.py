@@ -16,6 +16,7 @@ from ._packets import number_property, string_property
 from ._request import response_topic_of
 from ._routes import Routes
 from ._transaction import AsyncChange, transact
+from ._turns import Turns
 from ._window import AsyncPending, Window
 from ._write import ATOMIC, FIRST, Fence, Write, duration
 
@@ -25,11 +26,12 @@ MAX_EXPIRY = (1 << 32) - 1
 
 
 class AsyncWriter:
-    def __init__(self, loop: Loop, routes: Routes, outbox: Outbox, window: Window, fence: Fence | None = None) -> None:
+    def __init__(self, loop: Loop, routes: Routes, outbox: Outbox, window: Window, turns: Turns, fence: Fence | None = None) -> None:
         self._loop = loop
         self._routes = routes
         self._outbox = outbox
         self._window = window
+        self._turns = turns
         self._fence = fence
 
     async def publish(
@@ -111,7 +113,8 @@ class AsyncWriter:
 
     async def transact(self, topics: str | Iterable[str], fn: AsyncChange, *, timeout: float | None = None) -> dict[str, bytes]:
         """Change retained values atomically, and return what was written."""
-        return await transact(self._loop, self._routes, self._outbox, self._fence, one_or_more(topics), fn, self._loop.seconds(timeout))
+        seconds = self._loop.seconds(timeout)
+        return await transact(self._loop, self._routes, self._outbox, self._turns, self._fence, one_or_more(topics), fn, seconds)
 
     def _write(
         self,

@@ -1,5 +1,6 @@
 """The client for asyncio. It has the calls of foxmq.Client, and raises the errors of foxmq. Begin with connect."""
 
+from ._bid import AsyncBid as Bid
 from ._caller import Event
 from ._claim import AsyncClaim as Claim
 from ._client import AsyncClient as Client
@@ -11,4 +12,4 @@ from ._window import AsyncPending as Pending
 from ._worker import AsyncJob as Job
 from ._worker import AsyncWorker as Worker
 
-__all__ = ["Claim", "Client", "Event", "Job", "Owned", "Pending", "Subscription", "Watch", "Worker", "connect"]
+__all__ = ["Bid", "Claim", "Client", "Event", "Job", "Owned", "Pending", "Subscription", "Watch", "Worker", "connect"]

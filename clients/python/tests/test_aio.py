@@ -36,7 +36,7 @@ class Signatures(unittest.TestCase):
             return {name: describe(member) for name, member in inspect.getmembers(kind) if not name.startswith("_")}
 
         self.assertEqual(describe(aio.connect), describe(foxmq.connect))
-        for name in ("Claim", "Client", "Owned", "Pending", "Subscription", "Watch", "Worker"):
+        for name in ("Bid", "Claim", "Client", "Owned", "Pending", "Subscription", "Watch", "Worker"):
             self.assertEqual(members(getattr(aio, name)), members(getattr(foxmq, name)), name)
 
     def test_with_calls_the_method_of_a_subclass(self):

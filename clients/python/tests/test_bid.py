@@ -1,0 +1,84 @@
+"""Bids that end with their winner, and transactions that take turns."""
+
+import asyncio
+
+from foxmq import aio
+from harness import PATIENCE, Case, background, node, until
+
+
+class Bid(Case):
+    def test_it_ends_with_its_release_or_its_winner(self):
+        seen = self.other.subscribe(self.a)
+        with self.client.own_first(self.a, "me") as bid:
+            self.assertIsNone(self.other.own_first(self.a, "other"))
+            self.assertFalse(bid.lost.is_set())
+        self.assertTrue(bid.lost.is_set())
+
+        again = self.client.own_first(self.a, "again")
+        bid.release()
+        self.assertEqual(self.value(self.a), "again")
+        self.client.close()
+        self.assertTrue(again.lost.wait(PATIENCE))
+        self.expect(seen, (self.a, "me"), (self.a, ""), (self.a, "again"), (self.a, ""))
+
+    def test_release_leaves_a_later_value(self):
+        with self.client.own_first(self.a, "me"):
+            self.client.publish(self.a, "done", retain=True)
+        self.assertEqual(self.value(self.a), "done")
+        self.assertRaises(ValueError, self.client.own_first, self.b, "")
+
+    def test_it_is_placed_again_until_another_has_won(self):
+        seen = self.other.subscribe(self.a)
+        self.proxy.mute()
+        result = background(self.client.own_first, self.a, "me")
+        self.expect(seen, (self.a, "me"))
+        self.proxy.cut()
+        bid = result.result(PATIENCE)
+        self.expect(seen, (self.a, ""), (self.a, "me"))
+
+        self.proxy.cut()
+        self.expect(seen, (self.a, ""), (self.a, "me"))
+        self.assertFalse(bid.lost.is_set())
+
+        with self.assertLogs("foxmq", "WARNING") as logged:
+            with self.proxy.outage(self.client):
+                self.proxy.reset()
+                until(lambda: self.other.first(self.a, "other"))
+            self.assertTrue(bid.lost.wait(PATIENCE))
+        self.assertIn("is lost", logged.output[-1])
+        self.assertEqual(self.value(self.a), "other")
+
+
+class Turns(Case):
+    def test_transactions_on_one_topic_are_repeated_in_turns(self):
+        attempts = []
+
+        def add(old):
+            attempts.append(old)
+            return {self.a: str(int(old[self.a] or 0) + 1)}
+
+        async def add_400():
+            async with aio.connect(node().mqtt, username="agent", password=node().password, timeout=10 * PATIENCE) as client:
+                await asyncio.gather(*(client.transact(self.a, add) for _ in range(400)))
+
+        asyncio.run(add_400())
+        self.assertEqual(self.value(self.a), "400")
+        self.assertLessEqual(len(attempts), 1000)
+
+    def test_a_nested_transaction_passes_the_turn_of_its_caller(self):
+        def append(letter, in_turn=lambda: None):
+            attempts = []
+
+            def change(old):
+                attempts.append(old)
+                if len(attempts) == 1:  # this attempt conflicts, so the next has a turn
+                    self.client.publish(self.a, old[self.a] or b"-", retain=True)
+                if len(attempts) == 2:
+                    in_turn()
+                return {self.a: (old[self.a] or b"") + letter}
+
+            self.client.transact(self.a, change)
+
+        append(b"a", lambda: append(b"b"))
+        self.assertEqual(self.value(self.a), "-ba")
+        until(lambda: not self.client._async._turns._lines)
