@@ -15,6 +15,7 @@
 //   - Byzantine members: byzantine_*.go
 //   - invariants: invariant.go lists them, check*.go check them
 //   - failures: shrink.go simplifies a failing scenario
+//   - fairness: race*_test.go measure how often a later bid comes first
 //
 // docs/internals/testing.md is the user's guide. Restores, changes of members and upgrades are
 // tested with whole servers, in test/lives.
