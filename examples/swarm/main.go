@@ -17,7 +17,7 @@ import (
 )
 
 var errUsage = errors.New(
-	"usage: swarm leader|bidder|worker|watchdog NAME [HOST:PORT,HOST:PORT,... [TASKS|SECONDS]]",
+	"usage: swarm leader|bidder|worker|watchdog|draw_seller|draw_agent NAME [HOST:PORT,HOST:PORT,... [TASKS|SECONDS]]",
 )
 
 type agent struct {
@@ -31,6 +31,9 @@ var roles = map[string]func(*agent, context.Context) error{
 	"bidder":   (*agent).bid,
 	"worker":   (*agent).work,
 	"watchdog": (*agent).postponeAlarm,
+
+	"draw_seller": (*agent).holdDraw,
+	"draw_agent":  (*agent).enterDraws,
 }
 
 func main() {

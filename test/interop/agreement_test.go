@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -107,6 +108,10 @@ func TestExamples(t *testing.T) {
 
 // has reports whether an example exists in the language.
 func (l language) has(example string) bool {
+	if example == "draw" {
+		_, err := os.Stat(l.root + "/examples/swarm/draw.go") // releases up to 0.6.0 lack it
+		return err == nil
+	}
 	if l.name == "go" {
 		return slices.Contains([]string{"leader", "bidder", "worker", "watchdog"}, example)
 	}
@@ -217,6 +222,7 @@ func testExamples(t *testing.T, c *exampleCluster, l language) {
 	})
 	run("auction", func(t *testing.T) { testAuction(t, c, l) })
 	run("sealed_auction", func(t *testing.T) { testSealedAuction(t, c, l) })
+	run("draw", func(t *testing.T) { testDraw(t, c, l) })
 	run("watchdog", func(t *testing.T) {
 		alarms := make(chan string, 10)
 		_, err := c.Client(0).Subscribe(kit.Context(t), "alarm", func(_ context.Context, m *foxmq.Delivery) error {

@@ -13,3 +13,11 @@ reach_deadline() {
 }
 
 is_shut() { [ "$(foxmq get lot/7/state)" = shut ]; }
+
+# shut_when_watched: shuts the draw once the page has subscribed to it, so that it need not wait for the timer.
+# shellcheck disable=SC2154 # the page sets lot
+shut_when_watched() {
+  (eventually is_watched "$lot/state" && foxmq pub "$lot/state" shut --retain -q 1) &
+}
+
+is_watched() { curl -fsS -H "Authorization: Bearer $(foxmq token show)" 127.0.0.1:9883/v1/subscriptions | grep -F "\"$1\""; }
