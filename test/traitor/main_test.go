@@ -1,7 +1,7 @@
 // Package traitor sets a member that has its key and breaks every rule against three real nodes,
-// which go on. A liar is such a member that deceives a real follower, and a rogue is a follower that
-// breaks the rules. A thief has the whole directory of either, and tries to get past trust.toml.
-// FOXMQ_LONG lets the tests go on for longer.
+// which go on. A liar is such a member that deceives a real follower, and a rogue is a follower
+// that breaks the rules. A thief has the whole directory of either, and tries to get past
+// trust.toml. A rigger tries to win a draw. FOXMQ_LONG lets the tests go on for longer.
 package traitor
 
 import (

@@ -27,6 +27,11 @@ type player interface {
 	watch(*replica.Machine) // gets the state whenever it has changed
 }
 
+// censor is a player that also decides when its driver gets the honest nodes' messages.
+type censor interface {
+	admit(news []heard) []heard // gets what has just arrived, and returns what the driver gets now
+}
+
 // background runs f until the test ends.
 func background(t *testing.T, f func(context.Context)) {
 	var running sync.WaitGroup
@@ -61,6 +66,7 @@ func startApplier(t *testing.T, book *addressbook.Book, show mirror) *applier.Ba
 type heard struct {
 	from    int
 	message *event.Message
+	at      time.Time
 }
 
 // play takes part in consensus until the test ends.
@@ -102,7 +108,7 @@ func (l *line) forward(node int, inbox chan heard) {
 			return
 		}
 		if message, err := event.DecodeMessage(body, l.book.Domain()); err == nil {
-			pace.TrySend(inbox, heard{node, message})
+			pace.TrySend(inbox, heard{node, message, time.Now()})
 		}
 	}
 }
@@ -119,6 +125,18 @@ func confirmOwn(d *driver.Driver, now int64) {
 	}
 }
 
+func readNews(inbox chan heard, p player) []heard {
+	var news []heard
+	for range len(inbox) {
+		news = append(news, <-inbox)
+	}
+
+	if c, ok := p.(censor); ok {
+		return c.admit(news)
+	}
+	return news
+}
+
 func (tr *traitor) gossip(ctx context.Context, p player, lines []*line, inbox chan heard, backlog *applier.Backlog) {
 	d := driver.New(driver.Config{
 		Members: len(tr.book.Members), Self: self, Domain: tr.book.Domain(), Source: p,
@@ -131,8 +149,7 @@ func (tr *traitor) gossip(ctx context.Context, p player, lines []*line, inbox ch
 	for pace.Sleep(ctx, time.Millisecond) {
 		now := time.Now().UnixNano()
 		d.Hold(true) // an event that is made before all news is read may be too old to be ordered
-		for range len(inbox) {
-			h := <-inbox
+		for _, h := range readNews(inbox, p) {
 			d.Receive(h.from, h.message, now)
 		}
 		confirmOwn(d, now)
