@@ -158,7 +158,7 @@ func (c *Client) untilClosed(ctx context.Context, f func(context.Context) error)
 // gets the message, lets the function change edit it, and publishes it at QoS 1 if the topic is
 // still unchanged. Otherwise it begins again, so change may be called many times. The payload is
 // empty if nothing is retained, and an empty payload deletes the message. The function may add
-// conditions of its own.
+// conditions of its own. Repeated attempts take turns, as in Transact.
 //
 // Update returns the new version, or the error of change, or a *ConflictError for an added
 // condition. The change takes effect at most once. ErrUncertain means that ctx ended, or 100
@@ -191,7 +191,11 @@ func (c *Client) tryUpdate(
 	// Earlier releases stored properties such as foxmq-delay like any others. The cluster would
 	// follow them if they were published again.
 	m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return mqtt.IsInstruction(p.Name) })
-	if err := turn.run(func() error { return change(&m) }); err != nil {
+	turn.run(func() bool {
+		err = change(&m)
+		return err == nil
+	})
+	if err != nil {
 		return Place{}, false, err
 	}
 	if m.Topic != name || m.Delay != 0 || !m.At.IsZero() || m.Cancel != "" {

@@ -48,16 +48,15 @@ func TestABidEndsWithItsReleaseOrItsWinner(t *testing.T) {
 	})
 }
 
-// There are so many that the new bids arrive before the cluster has deleted the old ones.
 func TestBidsReturnAfterARestart(t *testing.T) {
 	eachKind(t, func(t *testing.T, k kind) {
 		n, ctx := singlenode.StartRisen(t), kit.Context(t)
 		c := k.join(t, n, "p")
 		var bids []*client.Bid
-		for i := range 300 {
+		for i := range 10 {
 			bids = append(bids, c.mustWin(t, "a/"+strconv.Itoa(i), "p"))
 		}
-		last := must(c.Get(ctx, "a/299"))
+		last := must(c.Get(ctx, "a/9"))
 
 		n.Restart(0)
 		kit.Await(t, "the new bids", func() bool {
@@ -84,8 +83,11 @@ func TestABidOutlastsALostAcknowledgementButNotARival(t *testing.T) {
 	var cut cutter
 	var conn atomic.Pointer[net.Conn]
 	var shut atomic.Bool
+	var connections atomic.Int32
 	address := proxy(t, n.Addr, func(node net.Conn) net.Conn {
-		conn.Store(&node)
+		if connections.Add(1) <= 3 { // the fourth only reads
+			conn.Store(&node)
+		}
 		if shut.Load() {
 			node.Close()
 		}
@@ -97,6 +99,15 @@ func TestABidOutlastsALostAcknowledgementButNotARival(t *testing.T) {
 	cut.during(t, mqtt.TypePuback, func() { bid = c.mustWin(t, "a", "p") })
 	expectChanges(t, w, "synced", "a=p", "-a", "a=p")
 
+	// This stands for a win that the cluster has not deleted yet.
+	earlier := must(other.Get(ctx, "a")).Message
+	earlier.Payload = []byte("earlier")
+	must(other.Publish(ctx, earlier))
+	(*conn.Load()).Close()
+	kit.Await(t, "the bid's look at the winner", func() bool { return connections.Load() > 3 })
+	other.mustRetain(t, "a", "")
+	expectChanges(t, w, "a=earlier", "-a", "a=p")
+
 	shut.Store(true)
 	(*conn.Load()).Close()
 	kit.Await(t, "the rival's win", func() bool { return must(other.First(ctx, "a", []byte("other"))) })
@@ -107,4 +118,26 @@ func TestABidOutlastsALostAcknowledgementButNotARival(t *testing.T) {
 		t.Errorf("the bid has ended with %v", cause)
 	}
 	expectValues(t, must(c.List(ctx, "a")), "a=other")
+}
+
+func TestAWinIsReleasedIfItsCallerHasLeft(t *testing.T) {
+	t.Parallel()
+	n, ctx := singlenode.StartRisen(t), kit.Context(t)
+	w := must(join(t, n, "other").Watch(ctx, "a"))
+	c, cut := dialMuted(t, n)
+
+	call, leave := context.WithCancel(ctx)
+	result := make(chan error)
+	go func() {
+		_, _, err := c.OwnFirst(call, "a", []byte("p"))
+		result <- err
+	}()
+	expectChanges(t, w, "synced", "a=p")
+	leave()
+	if err := <-result; !errors.Is(err, client.ErrUncertain) {
+		t.Errorf("the call has ended with %v", err)
+	}
+
+	cut() // the bid is sent again, and wins again
+	expectChanges(t, w, "-a", "a=p", "-a")
 }

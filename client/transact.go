@@ -71,7 +71,10 @@ func (c *Client) tryTransaction(
 	}
 	unchanged := tx.writes.If
 
-	err = turn.run(func() error { return change(tx) })
+	turn.run(func() bool {
+		err = change(tx)
+		return err == nil && len(tx.writes.Messages) > 0
+	})
 	if tx.err != nil {
 		return attempt{}, c.failed("transact on", subject, tx.err)
 	}

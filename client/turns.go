@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // longestChange is how long the program's function may keep a turn. One that runs for longer may be
@@ -23,21 +21,28 @@ type turns struct {
 type line struct {
 	lock  chan struct{} // capacity 1: held during a turn
 	calls int           // that hold the lock or wait for it; guarded by turns.mu
+
+	dissolved chan struct{} // closed to let all waiting calls go on together
 }
 
 // turn is the right to make one attempt.
 type turn struct {
-	end func() // may be called again
+	end      func() // may be called again
+	dissolve func() // dissolves the topic's line
 }
 
 // take waits for the topic's earlier turns. Without a topic it does not wait.
 func (t *turns) take(ctx context.Context, topic string) (turn, error) {
 	if topic == "" {
-		return turn{end: func() {}}, nil
+		return turn{end: func() {}, dissolve: func() {}}, nil
 	}
 
 	l := t.join(topic)
-	if !pace.Send(ctx, l.lock, struct{}{}) {
+	select {
+	case l.lock <- struct{}{}:
+	case <-l.dissolved:
+		return t.take(ctx, "")
+	case <-ctx.Done():
 		t.leave(topic, l)
 		return turn{}, ctx.Err()
 	}
@@ -46,7 +51,7 @@ func (t *turns) take(ctx context.Context, topic string) (turn, error) {
 		<-l.lock
 		t.leave(topic, l)
 	})
-	return turn{end: end}, nil
+	return turn{end: end, dissolve: func() { t.dissolve(topic) }}, nil
 }
 
 func (t *turns) join(topic string) *line {
@@ -57,7 +62,7 @@ func (t *turns) join(topic string) *line {
 		t.lines = map[string]*line{}
 	}
 	if t.lines[topic] == nil {
-		t.lines[topic] = &line{lock: make(chan struct{}, 1)}
+		t.lines[topic] = &line{lock: make(chan struct{}, 1), dissolved: make(chan struct{})}
 	}
 	t.lines[topic].calls++
 	return t.lines[topic]
@@ -68,14 +73,28 @@ func (t *turns) leave(topic string, l *line) {
 	defer t.mu.Unlock()
 
 	l.calls--
-	if l.calls == 0 {
+	if l.calls == 0 && t.lines[topic] == l {
 		delete(t.lines, topic)
 	}
 }
 
-// run calls the program's function, and ends the turn if that takes too long.
-func (t turn) run(change func() error) error {
+func (t *turns) dissolve(topic string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if l := t.lines[topic]; l != nil {
+		close(l.dissolved)
+		delete(t.lines, topic)
+	}
+}
+
+// run calls the program's function, and ends the turn if that takes too long. If this call has
+// nothing to write, the waiting ones may have nothing either, so they go on together.
+func (t turn) run(change func() (writes bool)) {
 	timer := time.AfterFunc(longestChange, t.end)
 	defer timer.Stop()
-	return change()
+
+	if !change() {
+		t.dissolve()
+	}
 }

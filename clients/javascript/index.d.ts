@@ -195,7 +195,7 @@ export interface Owned {
 /** A won bid. The client bids again after each reconnect. */
 export interface Bid {
   readonly topic: string
-  /** Resolves to the cause when the bid has ended for good. That is a `conflict` if another client has won. */
+  /** Resolves to the cause when the client stops bidding. That is a `conflict` if another client has won during a reconnect. */
   readonly lost: Promise<FoxMQError>
   /** Deletes the bid, unless it was replaced. */
   release(options?: WaitOptions): Promise<void>

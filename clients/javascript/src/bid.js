@@ -1,14 +1,20 @@
 // A won bid that ends with its connection. Each new connection bids again, and may find that another client has won.
+const { randomUUID } = require('node:crypto')
 const check = require('./check')
-const { hasCode } = require('./errors')
+const { hasCode, wrap } = require('./errors')
 const { Deferred, ignore } = require('./waiting')
 
-/** @typedef {import('./waiting').Call} Call */
+/**
+ * @typedef {import('./waiting').Call} Call
+ * @typedef {import('./connection').Connection} Connection
+ * @typedef {import('./errors').FoxMQError} FoxMQError
+ */
 
 const LOOK_AGAIN_AFTER = 100
 
 class Bid {
   /**
+   * Bids in the background, so that a win is also released if its caller has left.
    * @param {import('./writer').Parts} parts
    * @param {string} topic
    * @param {import('./outgoing').Outgoing['payload']} payload
@@ -18,120 +24,130 @@ class Bid {
     this.link = parts.link
     this.topic = topic
     this.payload = payload
+    /** Tells this bid's wins from those of others. */
+    this.id = randomUUID()
 
-    /** @type {string | undefined} that of the latest win */
-    this.version = undefined
-    /** @type {import('./connection').Connection | undefined} */
-    this.wonOn = undefined
-    /** @type {Promise<void> | undefined} */
-    this.renewal = undefined
+    /** @type {Connection | undefined} */
+    this.firstSentOn = undefined
+    /** @type {{ version?: string, connection?: Connection }} */
+    this.latestWin = {}
+    this.hasEnded = false
+    this.wake = ignore
 
-    /** @type {Deferred<import('./errors').FoxMQError>} */
+    /** @type {Deferred} */
+    this.won = new Deferred()
+    /** @type {Deferred<FoxMQError>} */
     this.ended = new Deferred()
     this.lost = this.ended.promise
+
+    this.link.observers.add(this)
+    /** Rejects if the bid could not be deleted. */
+    this.deleted = this.link.call(`bid on "${topic}"`, { timeout: Infinity }, (call) => this.keep(call))
+      .catch((error) => this.end(error))
+      .then(() => this.remove())
+    this.deleted.catch(ignore)
   }
 
-  get hasEnded () {
-    return !this.link.observers.has(this)
+  get isHeld () {
+    const { connection } = this.latestWin
+    return connection !== undefined && !connection.error
   }
 
   /**
    * Resolves to whether the bid has won.
    * @param {import('..').WaitOptions} options
    */
-  async place (options) {
+  async outcome (options) {
     try {
-      await this.link.call(`bid on "${this.topic}"`, options, (call) => this.send(call))
-    } catch (error) {
-      if (hasCode(error, 'conflict')) return false
-      throw error
+      await this.link.call(`bid on "${this.topic}"`, options, (call) => call.wait(this.won.promise))
+      return true
+    } catch (thrown) {
+      const error = /** @type {FoxMQError} */ (thrown)
+      if (error.code === 'conflict') return false
+
+      const isOpen = this.firstSentOn && !this.hasEnded
+      this.end(error)
+      throw isOpen ? wrap('unknown', `the bid on "${this.topic}" has no answer, and is released if it wins`, error) : error
     }
-
-    this.link.observers.add(this)
-    if (this.link.error) this.closed(this.link.error)
-    return true
-  }
-
-  /**
-   * A bid has no ID: the win of an earlier attempt has ended with its connection.
-   * @param {Call} call
-   */
-  async send (call) {
-    const { version } = await this.parts.publisher.send(call, {
-      topic: `$foxmq/first/${this.topic}`,
-      payload: this.payload,
-      qos: 1,
-      retain: true,
-      userProperties: { 'foxmq-until': 'connection' },
-      idempotent: true
-    })
-    this.version = version
-    this.wonOn = this.link.connection
   }
 
   up () {
-    this.renewal ??= this.link.call(`bid on "${this.topic}" again`, { timeout: Infinity }, (call) => this.renew(call))
-      .catch((error) => this.closed(error))
-      .finally(() => { this.renewal = undefined })
+    this.wake()
   }
 
-  /** @param {Call} call */
-  async renew (call) {
-    while (!this.hasEnded && (!this.wonOn || this.wonOn.error)) {
-      try {
-        await this.send(call)
-      } catch (error) {
-        if (!hasCode(error, 'conflict') || await this.isTaken(call)) throw error
-        await call.sleep(LOOK_AGAIN_AFTER)
-      }
-    }
-  }
-
-  /**
-   * The cluster deletes a connection's values one by one, so a bid can lose to its own earlier win.
-   * @param {Call} call
-   */
-  async isTaken (call) {
-    const winner = (await this.parts.reader.read(call, [this.topic])).get(this.topic)
-    return winner !== undefined && winner.version !== this.version
-  }
-
-  /** @param {import('./errors').FoxMQError} cause */
-  closed (cause) {
+  /** @param {FoxMQError} cause */
+  end (cause) {
+    this.hasEnded = true
     this.link.observers.delete(this)
+    this.won.reject(cause)
     this.ended.resolve(cause)
+    this.wake()
   }
 
   /** @param {import('..').WaitOptions} options */
   async release (options = {}) {
     check.options(options)
-    if (this.hasEnded) return
-    this.closed(this.link.errorAtServer('closed', `the bid on "${this.topic}" was released`))
+    this.end(this.link.errorAtServer('closed', `the bid on "${this.topic}" was released`))
 
     // The deletion goes on after a timeout. Without a connection, the cluster deletes the bid by itself.
-    const deleted = this.remove()
-    if (this.link.connection) await this.link.awaitRelease(this.topic, deleted, options)
-    else deleted.catch(ignore)
+    if (this.link.connection) await this.link.awaitRelease(this.topic, this.deleted, options)
+  }
+
+  /** @param {Call} call */
+  async keep (call) {
+    while (!this.hasEnded) {
+      if (this.link.connection && !this.isHeld) await this.place(call)
+      else await call.wait(new Promise((resolve) => { this.wake = () => resolve(undefined) }))
+    }
+  }
+
+  /** @param {Call} call */
+  async place (call) {
+    this.firstSentOn = this.firstSentOn ?? this.link.connection
+    try {
+      const { version } = await this.write(call, `$foxmq/first/${this.topic}`, this.payload, { 'foxmq-until': 'connection' })
+      this.latestWin = { version, connection: this.link.connection }
+      this.won.resolve()
+    } catch (error) {
+      if (!hasCode(error, 'conflict') || await this.hasRival(call)) throw error
+      await call.sleep(LOOK_AGAIN_AFTER)
+    }
+  }
+
+  /**
+   * The cluster deletes an ended connection's values one by one, so a bid can lose to its own earlier win.
+   * @param {Call} call
+   */
+  async hasRival (call) {
+    if (!this.firstSentOn?.error) return true
+
+    const winner = (await this.parts.reader.read(call, [this.topic])).get(this.topic)
+    return winner !== undefined && new TextDecoder().decode(winner.correlationData) !== this.id
   }
 
   async remove () {
-    await this.renewal
-    if (!this.wonOn || this.wonOn.error) return
+    if (!this.isHeld) return
 
-    /** @type {import('./outgoing').Outgoing} */
-    const deletion = {
-      topic: this.topic,
-      payload: check.payload(''),
-      qos: 1,
-      retain: true,
-      userProperties: { 'foxmq-if': `${this.version}` },
-      idempotent: true
-    }
+    const unchanged = { 'foxmq-if': `${this.latestWin.version}` }
     try {
-      await this.link.call(`release "${this.topic}"`, { timeout: Infinity }, (call) => this.parts.publisher.send(call, deletion))
+      await this.link.call(`release "${this.topic}"`, { timeout: Infinity }, (call) => (
+        this.write(call, this.topic, check.payload(''), unchanged)
+      ))
     } catch (error) {
       if (!hasCode(error, 'conflict')) throw error
     }
+  }
+
+  /**
+   * These writes have no foxmq-once: the effect of an earlier attempt has ended with its connection.
+   * @param {Call} call
+   * @param {string} topic
+   * @param {import('./outgoing').Outgoing['payload']} payload
+   * @param {import('..').Properties} userProperties
+   */
+  write (call, topic, payload, userProperties) {
+    const properties = { correlationData: check.payload(this.id) }
+    return this.parts.publisher.send(call, { topic, payload, qos: 1, retain: true, userProperties, properties, idempotent: true })
   }
 }
 

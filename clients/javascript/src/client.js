@@ -212,7 +212,7 @@ class Client extends Writer {
     check.options(options)
 
     const bid = new Bid(this.parts, check.topic(topic), value)
-    return await bid.place(options) ? bid : undefined
+    return await bid.outcome(options) ? bid : undefined
   }
 
   /**

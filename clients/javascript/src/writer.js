@@ -3,7 +3,6 @@ const check = require('./check')
 const { hasCode } = require('./errors')
 const { single, transaction } = require('./outgoing')
 const { replyTopicOf } = require('./replies')
-const { Turn } = require('./turns')
 
 /**
  * @typedef {import('./waiting').Call} Call
@@ -77,14 +76,16 @@ class Writer {
     check.options(options)
 
     return this.parts.link.call(`finish the transaction on ${JSON.stringify(distinct)}`, options, async (call) => {
-      let turn = new Turn() // the first attempt waits for nobody
-      for (let backoff = 4; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
-        const { writes, contested } = await this.tryTransaction(call, distinct, change, turn).finally(() => turn.end())
-        if (writes) return writes
+      /** @param {import('./turns').Run} run */
+      const attempt = (run = (change) => change()) => this.tryTransaction(call, distinct, change, run)
 
+      let outcome = await attempt()
+      for (let backoff = 4; !outcome.writes; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
+        const { contested } = outcome
         await call.sleep(backoff * Math.random())
-        turn = contested ? await this.parts.turns.take(call, contested) : new Turn()
+        outcome = await (contested ? this.parts.turns.take(call, contested, attempt) : attempt())
       }
+      return outcome.writes
     })
   }
 
@@ -93,15 +94,15 @@ class Writer {
    * @param {Call} call
    * @param {string[]} topics
    * @param {import('..').Transaction} change
-   * @param {Turn} turn
+   * @param {import('./turns').Run} run
    * @returns {Promise<{ writes?: import('..').Writes, contested?: string }>}
    */
-  async tryTransaction (call, topics, change, turn) {
+  async tryTransaction (call, topics, change, run) {
     const found = await this.parts.reader.read(call, topics)
     const conditions = topics.map((topic) => `${found.get(topic)?.version ?? 'absent'} ${topic}`)
     const values = Object.fromEntries(topics.map((topic) => [topic, found.get(topic)]))
 
-    const writes = await turn.run(() => call.wait(change(values))) ?? {}
+    const writes = await run(async () => await call.wait(change(values)) ?? {})
     if (typeof writes !== 'object' || Symbol.iterator in writes) {
       throw new TypeError('a transaction must return a plain object of topics and payloads, or nothing')
     }

@@ -1,5 +1,6 @@
 const assert = require('node:assert/strict')
 const { it } = require('node:test')
+const { setTimeout: sleep } = require('node:timers/promises')
 const { node, range, take, until } = require('./kit')
 
 async function changes (watch, count) {
@@ -40,6 +41,14 @@ it('bids again after a reconnect, and tells if another client has won', async (t
   proxy.cut()
   proxy.heal()
   assert.deepEqual(await changes(watch, 2), ['delete', 'me'])
+
+  // This stands for a win that the cluster has not deleted yet.
+  proxy.cut()
+  await other.publish('bid/again', 'earlier', { retain: true, correlationData: (await other.get('bid/again')).correlationData })
+  proxy.heal()
+  await client.get('bid/again') // follows the new bid
+  await other.publish('bid/again', '', { retain: true })
+  assert.deepEqual(await changes(watch, 3), ['earlier', 'delete', 'me'])
 
   proxy.cut()
   proxy.hangUp()
@@ -90,4 +99,37 @@ it('takes no turns for a topic that is only read', async (t) => {
     return { written: 'x' }
   })
   assert.equal(attempts, 2)
+})
+
+it('lets calls with nothing to write go on together', async (t) => {
+  const client = await node.connect(t)
+  let [running, most] = [0, 0]
+
+  await Promise.all(range(50).map(() => client.transact(['absent'], async (old) => {
+    if (!old.absent) return { absent: 'set' }
+    running++
+    most = Math.max(most, running)
+    await sleep(100)
+    running--
+  }, { timeout: Infinity })))
+  assert.ok(most > 1, 'one ran at a time')
+})
+
+it('releases a win whose caller has left, and places no bid that was released in an outage', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const watch = await (await node.connect(t)).watch('bid/left')
+
+  const leaving = new AbortController()
+  const left = client.ownFirst('bid/left', 'left', { signal: leaving.signal })
+  leaving.abort()
+  await assert.rejects(left, { code: 'unknown' })
+  assert.deepEqual(await changes(watch, 3), ['synced', 'left', 'delete'])
+
+  const bid = await client.ownFirst('bid/left', 'released')
+  proxy.cut()
+  await until(() => !client.server)
+  await bid.release()
+  proxy.heal()
+  await client.publish('bid/left', 'end', { retain: true })
+  assert.deepEqual(await changes(watch, 3), ['released', 'delete', 'end'])
 })

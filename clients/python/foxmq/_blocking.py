@@ -358,8 +358,8 @@ class Bid(Blocking):
 
     @property
     def lost(self) -> threading.Event:
-        """Is set when the bid has ended for good, also by release."""
-        return self._async._winner.lost
+        """Is set when the client stops bidding: after a release, or if it could not win again after a reconnect."""
+        return self._async._bidder.lost
 
     def release(self, *, timeout: float | None = None) -> None:
         """Delete the bid, unless it was replaced."""

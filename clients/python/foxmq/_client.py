@@ -13,7 +13,7 @@ from typing import Awaitable, Callable, Iterable, Mapping, Union, cast
 
 from . import _check as check
 from . import _packets as packets
-from ._bid import AsyncBid, Winner
+from ._bid import AsyncBid, Bidder, Bids
 from ._caller import Caller, Tasks
 from ._claim import PREFIX, AsyncClaim, Claims, acquire
 from ._connection import GOODBYE_TIMEOUT
@@ -102,6 +102,7 @@ class AsyncClient(AsyncWriter, Handle):
         super().__init__(loop, Routes(link), outbox, Window(loop, outbox), Turns())
         self._claims = Claims(link, self._outbox)
         self._owned = OwnedValues(loop, link, self._outbox)
+        self._bids = Bids(loop, link, self._routes, outbox)
         self._session = Session(loop, link, self._routes)
         self._requests = Requests(loop, self._session, outbox, options.username)
         self._workers: set[Jobs] = set()
@@ -109,7 +110,7 @@ class AsyncClient(AsyncWriter, Handle):
         self._worker_warnings = Warnings()
 
         # Subscriptions come before writes, so that they see what is sent again.
-        link.parts = [self._claims, self._routes, self._outbox, self._window, self._owned]
+        link.parts = [self._claims, self._routes, self._outbox, self._window, self._owned, self._bids]
         loop.explain = link.explain
 
     async def _start(self) -> AsyncClient:
@@ -203,9 +204,13 @@ class AsyncClient(AsyncWriter, Handle):
         if not payload:
             raise ValueError("a bid must not be empty, because an empty value counts as absent")
 
-        winner = Winner(self._loop, self._link, self._routes, self._outbox, check.topic(topic), payload)
-        won = await self._loop.call(f"bid on {topic!r:.100}", timeout, winner.place, undo=lambda won: winner.withdraw() if won else None)
-        return AsyncBid(self._loop, winner) if won else None
+        winner: Bidder | None = await self._loop.call(
+            f"bid on {check.topic(topic)!r:.100}",
+            timeout,
+            lambda: self._bids.place(topic, payload),
+            undo=lambda winner: winner.withdraw() if winner else None,
+        )
+        return AsyncBid(self._loop, winner) if winner else None
 
     @opens
     async def claim(self, name: str, *, on_waiting: Callable[[], object] | None = None, timeout: float | None = None) -> AsyncClaim:

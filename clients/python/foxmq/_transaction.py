@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
+import functools
 import random
-from typing import Awaitable, Callable, Iterable, Iterator, Mapping, Optional, Union
+from typing import Awaitable, Callable, Iterable, Mapping, Optional, Union
 
 from . import _check as check
 from ._caller import Caller, Signal
@@ -45,7 +45,7 @@ async def transact(
 
     async def take_turn(topic: str) -> Turn:
         try:
-            return await loop.call(action, time_left(), lambda: turns.take(topic), undo=Turn.end)
+            return await loop.call(action, time_left(), lambda: turns.take(topic, deadline), undo=Turn.end)
         except Timeout:
             raise Timeout(f"cannot {action} within {timeout:.3g} s: {cause}") from None
 
@@ -56,8 +56,7 @@ async def transact(
         try:
             began = now()
             state = await loop.call(action, time_left(), lambda: read(routes, names))
-            with limiting(loop, turn):
-                values = await call_change(loop.caller, fn, {topic: state[topic].payload if topic in state else None for topic in names})
+            values = await call_change_in_turn(loop, turn, fn, {topic: state[topic].payload if topic in state else None for topic in names})
             if not values:
                 return {}
 
@@ -77,16 +76,17 @@ async def transact(
         await loop.caller.wait(Signal(), min(random.uniform(0, pause), time_left()))  # nobody sets it
 
 
-@contextlib.contextmanager
-def limiting(loop: Loop, turn: Turn | None) -> Iterator[None]:
-    """End the turn if the program's function takes too long."""
-    if turn:
-        loop.post(turn.change_begins)
+async def call_change_in_turn(loop: Loop, turn: Turn | None, fn: AsyncChange, old: Values) -> dict[str, bytes]:
+    if not turn:
+        return await call_change(loop.caller, fn, old)
+
+    values: dict[str, bytes] = {}
+    loop.post(turn.change_begins)
     try:
-        yield
+        values = await call_change(loop.caller, fn, old)
+        return values
     finally:
-        if turn:
-            loop.post(turn.change_ends)
+        loop.post(functools.partial(turn.change_ends, bool(values)))
 
 
 async def call_change(caller: Caller, fn: AsyncChange, old: Values) -> dict[str, bytes]:

@@ -1,9 +1,12 @@
 """Bids that end with their winner, and transactions that take turns."""
 
 import asyncio
+import threading
+from unittest import mock
 
+import foxmq
 from foxmq import aio
-from harness import PATIENCE, Case, background, node, until
+from harness import BRIEF, PATIENCE, Case, background, node, until
 
 
 class Bid(Case):
@@ -48,8 +51,59 @@ class Bid(Case):
         self.assertIn("is lost", logged.output[-1])
         self.assertEqual(self.value(self.a), "other")
 
+    def test_a_win_is_released_if_its_caller_has_left(self):
+        seen = self.other.subscribe(self.a)
+        answered = threading.Event()
+        publish = self.client._async._outbox.publish
+
+        async def answer_late(write):
+            version = await publish(write)
+            await asyncio.to_thread(answered.wait)
+            return version
+
+        self.client._async._outbox.publish = answer_late
+        self.assertRaises(foxmq.UnknownOutcome, self.client.own_first, self.a, "me", timeout=BRIEF)
+        answered.set()
+        self.expect(seen, (self.a, "me"), (self.a, ""))
+
+    def test_it_waits_for_the_deletion_of_its_earlier_win(self):
+        bid = self.client.own_first(self.a, "me")
+        with self.proxy.outage(self.client):
+            self.other.publish(self.a, "earlier", retain=True, correlation_data=self.other.get(self.a).correlation_data)
+        self.client.get(self.a)  # follows the new bid
+        self.other.publish(self.a, "", retain=True)
+        until(lambda: self.value(self.a) == "me")
+        self.assertFalse(bid.lost.is_set())
+
+    def test_a_release_during_an_outage_is_final(self):
+        seen = self.other.subscribe(self.a)
+        bid = self.client.own_first(self.a, "me")
+        with self.proxy.outage(self.client):
+            bid.release()
+        self.client.publish(self.a, "end")
+        self.expect(seen, (self.a, "me"), (self.a, ""), (self.a, "end"))
+
 
 class Turns(Case):
+    def test_calls_with_nothing_to_write_go_on_together(self):
+        first_attempts, later_attempts = threading.Barrier(8), threading.Barrier(6)
+        retries = []
+
+        def set_if_absent(old):
+            if not old[self.a]:
+                first_attempts.wait(PATIENCE)
+                return {self.a: "set"}
+
+            retries.append(old)
+            if len(retries) == 1:
+                until(lambda: len(self.client._async._turns._lines[self.a]) == 7)
+            else:
+                later_attempts.wait(PATIENCE)
+
+        with mock.patch("foxmq._turns.LONGEST_CHANGE", 10 * PATIENCE):
+            for call in [background(self.client.transact, self.a, set_if_absent) for _ in range(8)]:
+                call.result(PATIENCE)
+
     def test_transactions_on_one_topic_are_repeated_in_turns(self):
         attempts = []
 
@@ -81,4 +135,4 @@ class Turns(Case):
 
         append(b"a", lambda: append(b"b"))
         self.assertEqual(self.value(self.a), "-ba")
-        until(lambda: not self.client._async._turns._lines)
+        until(lambda: not any(self.client._async._turns._lines.values()))
