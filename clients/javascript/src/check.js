@@ -1,6 +1,6 @@
 // Checks arguments. A server ends the connection for a malformed packet, which would harm all other calls.
-
-const MAX_FIELD_BYTES = 65535
+const { byteLength, bytesOf } = require('./platform')
+const { MAX_FIELD_BYTES } = require('./wire')
 
 /**
  * @param {unknown} value
@@ -9,7 +9,7 @@ const MAX_FIELD_BYTES = 65535
 function text (value, name) {
   if (typeof value !== 'string') throw new TypeError(`${name} must be a string, not ${kindOf(value)}`)
   if (value.includes('\0') || /\p{Surrogate}/u.test(value)) throw new TypeError(`${name} must be valid Unicode without NUL`)
-  if (Buffer.byteLength(value) > MAX_FIELD_BYTES) throw new RangeError(`${name} exceeds ${MAX_FIELD_BYTES} bytes`)
+  if (byteLength(value) > MAX_FIELD_BYTES) throw new RangeError(`${name} exceeds ${MAX_FIELD_BYTES} bytes`)
   return value
 }
 
@@ -34,7 +34,7 @@ function filter (value) {
  * @param {unknown} value
  */
 function payload (value, name = 'the payload') {
-  if (typeof value === 'string' || value instanceof Uint8Array) return Buffer.from(value)
+  if (typeof value === 'string' || value instanceof Uint8Array) return bytesOf(value)
   throw new TypeError(`${name} must be a string or a Uint8Array, not ${kindOf(value)}; use String or JSON.stringify`)
 }
 

@@ -80,7 +80,7 @@ class Claims {
     }
   }
 
-  /** @param {import('mqtt-packet').Packet} packet */
+  /** @param {import('./codec').Packet} packet */
   message (packet) {
     this.lines.get(packet.topic)?.onNotice(new Message(packet).json(), subscriptionIds(packet))
   }

@@ -1,5 +1,4 @@
 // The client puts the parts together. Its calls are described in index.d.ts.
-const { setTimeout: sleep } = require('node:timers/promises')
 const { Bid } = require('./bid')
 const check = require('./check')
 const { Claims } = require('./claims')
@@ -8,6 +7,7 @@ const { Feeds, checkReadable } = require('./feeds')
 const { Link } = require('./link')
 const { Member, MemberSubscription, SessionlessMemberSubscription, memberName } = require('./member')
 const { Owned } = require('./owned')
+const { sleep } = require('./platform')
 const { Publisher } = require('./publisher')
 const { Reader } = require('./reader')
 const { Requester } = require('./replies')
@@ -257,7 +257,7 @@ class Client extends Writer {
     // Making room costs a session, so a refusal gets time to pass. The rest of the timeout is for further attempts.
     const patience = Math.min(timeout / 10, MAX_WAIT_FOR_ROOM)
     for (;;) {
-      await sleep(LOOK_FOR_ROOM_EVERY, undefined, { ref: false })
+      await sleep(LOOK_FOR_ROOM_EVERY)
       const waiting = this.links().filter((link) => !link.connection && !link.error)
       if (waiting.length === 0 || worker.error) return
       if (waiting.some((link) => link.hasLackedRoomFor(patience)) && this.freeAPlace()) return

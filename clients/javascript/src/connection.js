@@ -1,14 +1,15 @@
 // One connection to one node, as the program's thread sees it. It never reconnects or sends anything again.
-const { MessageChannel, Worker } = require('node:worker_threads')
-const { encode, userProperty, withUserProperties } = require('./codec')
+const { userProperty } = require('./codec')
+const { encode } = require('./encode')
 const { FoxMQError, refusal } = require('./errors')
 const { Fifo } = require('./fifo')
+const { startTransport } = require('./network')
 const { Vitals } = require('./vitals')
 const { Deferred, after } = require('./waiting')
 
 /**
- * @typedef {import('mqtt-packet').Packet} Packet
- * @typedef {import('./thread').Report} Report
+ * @typedef {import('./codec').Packet} Packet
+ * @typedef {import('./transport').Report} Report
  * @typedef {(error?: FoxMQError, answer?: Packet) => void} Answered is not called once the connection has ended
  *
  * @typedef {object} Observer
@@ -24,28 +25,10 @@ const MAX_REQUESTS = 32768
 const MAX_SUBSCRIPTION_ID = 268435455
 const PACKET_TOO_LARGE = 0x95
 
-/** @type {Worker | undefined} */
-let thread
-/** @type {Error | undefined} */
-let threadError
-
-/** @param {import('./thread').Dial} dial */
-function handToThread (dial) {
-  if (!thread) {
-    thread = new Worker(`${__dirname}/thread.js`, { execArgv: [] })
-    thread.unref() // only open connections keep the process alive
-    thread.on('error', (error) => {
-      thread = undefined
-      threadError = error
-    })
-  }
-  thread.postMessage(dial, [dial.port])
-}
-
 class Connection {
   /**
    * @param {import('./servers').Target} server
-   * @param {import('./settings').Settings & { password?: Buffer, patience: number }} settings
+   * @param {import('./settings').Settings & { password?: Uint8Array, patience: number }} settings
    * @param {Observer} observer
    */
   constructor (server, settings, observer) {
@@ -82,26 +65,31 @@ class Connection {
     this.subscriptionId = 0
 
     const { keepAlive, patience, jobs, shared = false } = settings
-    const { port1, port2 } = new MessageChannel()
     const connect = encodeConnect(settings)
-    handToThread({ port: port2, memory: this.vitals.memory, server, connect, keepAlive, patience, jobs: Boolean(jobs), shared })
-    this.port = port1
-    this.listen()
+    const dial = { memory: this.vitals.memory, server, connect, keepAlive, patience, jobs: Boolean(jobs), shared }
+    this.transport = startTransport(dial, {
+      receive: ({ reports, bytes }) => this.onReports(reports, bytes),
+      closed: (crash) => this.onSocketClosed(crash)
+    })
   }
 
-  listen () {
-    this.port.on('message', (/** @type {{ reports: Report[], bytes: number }} */ { reports, bytes }) => {
-      this.vitals.addUnread(-bytes)
-      for (const report of reports) {
-        // A session does not repeat what the thread has acknowledged.
-        const acknowledged = this.hasSession && report.type === 'packet' && report.packet.qos > 0
-        if (!this.error || acknowledged) this.onReport(report)
-      }
-    })
-    this.port.on('close', () => {
-      this.end(new FoxMQError('disconnected', `the network thread has failed: ${threadError}`, { server: this.server }))
-      this.socketClosed.resolve()
-    })
+  /**
+   * @param {Report[]} reports
+   * @param {number} bytes
+   */
+  onReports (reports, bytes) {
+    this.vitals.addUnread(-bytes)
+    for (const report of reports) {
+      // A session does not repeat what the transport has acknowledged.
+      const acknowledged = this.hasSession && report.type === 'packet' && report.packet.qos > 0
+      if (!this.error || acknowledged) this.onReport(report)
+    }
+  }
+
+  /** @param {Error} [crash] */
+  onSocketClosed (crash) {
+    this.end(new FoxMQError('disconnected', `the network thread has failed: ${crash}`, { server: this.server }))
+    this.socketClosed.resolve()
   }
 
   /** @param {Report} report */
@@ -145,7 +133,7 @@ class Connection {
   /**
    * Sends a packet, and reports its acknowledgement. A message at QoS 0 is done when it has been written.
    * @param {string} action
-   * @param {Record<string, unknown>} packet
+   * @param {import('./encode').Request} packet
    * @param {Answered} answered
    */
   request (action, packet, answered) {
@@ -192,8 +180,10 @@ class Connection {
 
     this.request(`subscribe to "${filter}"`, {
       cmd: 'subscribe',
-      subscriptions: [{ topic: filter, qos: 1, rap: true, rh: retainHandling }],
-      properties: withUserProperties({ subscriptionIdentifier }, properties)
+      topic: filter,
+      qos: 1,
+      retainHandling,
+      properties: { subscriptionIdentifier, userProperties: properties }
     }, answered)
     return subscriptionIdentifier
   }
@@ -208,7 +198,7 @@ class Connection {
     /** @type {Deferred} */
     const gone = new Deferred()
     this.unsubscribing.add(gone)
-    this.request(`unsubscribe from "${filter}"`, { cmd: 'unsubscribe', unsubscriptions: [filter] }, () => gone.resolve())
+    this.request(`unsubscribe from "${filter}"`, { cmd: 'unsubscribe', topic: filter }, () => gone.resolve())
     await gone.promise
     this.unsubscribing.delete(gone)
   }
@@ -226,12 +216,7 @@ class Connection {
    * @param {number} [id] asks for a report when the bytes have been written
    */
   write (bytes, id) {
-    this.command({ type: 'write', bytes: new Uint8Array(bytes), id }) // a Buffer would take its whole pool along
-  }
-
-  /** @param {import('./thread').Command} command */
-  command (command) {
-    this.port.postMessage(command)
+    this.transport.obey({ type: 'write', bytes, id })
   }
 
   /**
@@ -240,7 +225,7 @@ class Connection {
    */
   disconnect (error, unstarted = false, endsSession = true) {
     this.end(error)
-    this.command({ type: 'disconnect', unstarted, endsSession })
+    this.transport.obey({ type: 'disconnect', unstarted, endsSession })
   }
 
   /**
@@ -249,12 +234,12 @@ class Connection {
    */
   abandon (error) {
     this.end(error)
-    this.command({ type: 'abandon' })
+    this.transport.obey({ type: 'abandon' })
   }
 
   /** @param {number} delay */
   closeSocketAfter (delay) {
-    const cancel = after(delay, () => this.port.close())
+    const cancel = after(delay, () => this.transport.close())
     this.socketClosed.promise.then(cancel)
   }
 
@@ -269,7 +254,7 @@ class Connection {
   }
 }
 
-/** @param {import('./settings').Settings & { password?: Buffer }} settings */
+/** @param {import('./settings').Settings & { password?: Uint8Array }} settings */
 function encodeConnect ({ clientId, username, password, keepAlive, will, jobs, sessionExpiry = 0, yields }) {
   /** @type {Record<string, string>} */
   const userProperties = { 'foxmq-sender': '1' }
@@ -280,10 +265,9 @@ function encodeConnect ({ clientId, username, password, keepAlive, will, jobs, s
 
   return encode({
     cmd: 'connect',
-    protocolVersion: 5,
     clean: !(sessionExpiry && clientId),
     clientId,
-    username: username ?? (password && ''), // the codec sends no password without a name
+    username: username ?? (password && ''),
     password,
     keepalive: keepAlive / 1000,
     will,

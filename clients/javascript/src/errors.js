@@ -70,7 +70,7 @@ function hasCode (error, code) {
 
 /**
  * Returns the reason code of a server's packet, and its meaning.
- * @param {import('mqtt-packet').Packet} packet
+ * @param {import('./codec').Packet} packet
  */
 function reasonOf (packet) {
   const reasonCode = packet.granted?.[0] ?? packet.reasonCode ?? 0
@@ -80,7 +80,7 @@ function reasonOf (packet) {
 
 /**
  * Returns the error that an acknowledgement reports, if any.
- * @param {import('mqtt-packet').Packet} answer
+ * @param {import('./codec').Packet} answer
  * @param {string} action
  * @param {string} server
  */

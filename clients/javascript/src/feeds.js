@@ -77,7 +77,7 @@ class Feeds {
   }
 
   /**
-   * @param {import('mqtt-packet').Packet} packet
+   * @param {import('./codec').Packet} packet
    * @param {Connection} connection
    */
   message (packet, connection) {

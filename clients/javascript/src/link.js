@@ -1,9 +1,9 @@
 // A link keeps one client ID connected to some node with a quorum, and limits the calls that wait for it.
-const { randomUUID } = require('node:crypto')
 const check = require('./check')
 const { Connection } = require('./connection')
 const { NOT_AUTHORIZED, QUOTA_EXCEEDED, FoxMQError, hasCode, wrap } = require('./errors')
 const { Logins } = require('./logins')
+const { bytesOf, randomId } = require('./platform')
 const { Call, Deferred, ignore, onAbort, startTimeout } = require('./waiting')
 
 /**
@@ -30,7 +30,7 @@ class Link {
     /** If the first node assigns it, later connections keep it. */
     this.clientId = settings.clientId
     /** Proves to the cluster that a later connection may resume this one's claims. */
-    this.resumeKey = randomUUID()
+    this.resumeKey = randomId()
     /** For how long the cluster keeps the names of a silent client. */
     this.lease = 2 * settings.keepAlive + 3000
     this.servers = settings.servers.copy()
@@ -48,7 +48,7 @@ class Link {
     /** @type {FoxMQError | undefined} the first, before there was a connection */
     this.refusal = undefined
     this.logins = new Logins()
-    /** @type {Buffer | undefined} that of the latest attempt */
+    /** @type {Uint8Array | undefined} that of the latest attempt */
     this.sentPassword = undefined
     /** Since the latest connection. */
     this.failedAttempts = 0
@@ -222,7 +222,7 @@ class Link {
 
   async askPassword () {
     const { password } = this.settings
-    if (typeof password !== 'function') return password ? Buffer.from(password) : undefined
+    if (typeof password !== 'function') return password ? bytesOf(password) : undefined
 
     const answer = await this.call('get the password', { timeout: PASSWORD_TIMEOUT }, (call) => call.wait(password()))
     return check.binary(answer, 'password')

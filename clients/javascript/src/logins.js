@@ -3,16 +3,17 @@
 // A password that is refused twice in a row is stale, and a new one ends the pause. A function that makes a new one each
 // time has no stale password, so its refusals keep their pauses.
 const { BAD_PASSWORD, NOT_AUTHORIZED } = require('./errors')
+const { equalBytes } = require('./platform')
 const { Deferred, after } = require('./waiting')
 
 /**
  * Takes the outcome of a login, which is nothing if it was accepted. Only the first call counts.
- * @typedef {(failure?: { reasonCode?: number }, password?: Buffer) => void} Report
+ * @typedef {(failure?: { reasonCode?: number }, password?: Uint8Array) => void} Report
  *
  * @typedef {object} Pause
  * @property {number} length
  * @property {number} end
- * @property {Buffer} [password] that of the refusal
+ * @property {Uint8Array} [password] that of the refusal
  * @property {number} askAt when to look for a new password
  */
 
@@ -21,11 +22,11 @@ const FIRST_PAUSE = 1000
 const MAX_PAUSE = 30000
 
 /**
- * @param {Buffer | undefined} a
- * @param {Buffer | undefined} b
+ * @param {Uint8Array | undefined} a
+ * @param {Uint8Array | undefined} b
  */
 function isSamePassword (a, b) {
-  return a && b ? a.equals(b) : a === b
+  return a && b ? equalBytes(a, b) : a === b
 }
 
 /** One link tries a server, while the others wait for its answer. All pause after a refusal. */
@@ -56,7 +57,7 @@ class Logins {
   /**
    * Ends the pause if a stale password has been replaced.
    * @param {string} label
-   * @param {() => Promise<Buffer | undefined>} ask
+   * @param {() => Promise<Uint8Array | undefined>} ask
    */
   async lookForNewPassword (label, ask) {
     const pause = this.pauses.get(label)
@@ -99,7 +100,7 @@ class Logins {
 
   /**
    * @param {string} label
-   * @param {Buffer | undefined} password
+   * @param {Uint8Array | undefined} password
    */
   pause (label, password) {
     const last = this.pauses.get(label)

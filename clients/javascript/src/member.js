@@ -5,17 +5,17 @@
 //
 // The session yields: what waits in it goes to the next member, such as the program after a restart. And if the client's
 // worker needs the connection's place in a quota, the subscription goes on without a session.
-const { createHash } = require('node:crypto')
 const { FoxMQError, hasCode } = require('./errors')
 const { Feed } = require('./feeds')
 const { Fifo } = require('./fifo')
 const { Message } = require('./message')
+const { emitWarning, shortHash } = require('./platform')
 const { Session } = require('./session')
 const { Subscription, momentOf } = require('./subscription')
 const { Deferred } = require('./waiting')
 
 /**
- * @typedef {import('mqtt-packet').Packet} Packet
+ * @typedef {import('./codec').Packet} Packet
  * @typedef {import('./connection').Connection} Connection
  */
 
@@ -36,7 +36,7 @@ const REMEMBERED = 8192
  */
 function memberName (filter, used) {
   for (let number = 0; ; number++) {
-    const name = createHash('sha256').update(`${number} ${filter}`).digest('hex').slice(0, 8)
+    const name = shortHash(`${number} ${filter}`)
     if (!used.has(name)) return name
   }
 }
@@ -141,7 +141,7 @@ class SessionlessMemberSubscription extends Subscription {
     const unread = this.buffer.size
     super.clear()
     if (unread === 0 || this.feeds instanceof Member) return
-    process.emitWarning(`the subscription to "${this.filter}" had no session, so its unread messages are lost (${unread})`, 'FoxMQWarning')
+    emitWarning(`the subscription to "${this.filter}" had no session, so its unread messages are lost (${unread})`)
   }
 }
 

@@ -1,10 +1,11 @@
 const { userProperty, versionOf } = require('./codec')
+const { bytesOf, equalBytes, textOf } = require('./platform')
 
 class Message {
-  /** @param {import('mqtt-packet').Packet} packet */
+  /** @param {import('./codec').Packet} packet */
   constructor (packet) {
     this.topic = packet.topic
-    this.payload = Buffer.from(packet.payload)
+    this.payload = bytesOf(packet.payload)
     this.retain = packet.retain
 
     this.version = versionOf(packet)
@@ -18,7 +19,7 @@ class Message {
     this.expiry = messageExpiryInterval === undefined ? undefined : 1000 * messageExpiryInterval
     this.contentType = contentType
     this.responseTopic = responseTopic
-    this.correlationData = correlationData && Buffer.from(correlationData)
+    this.correlationData = correlationData && bytesOf(correlationData)
     this.properties = userProperties ?? {}
 
     /** The bytes that it had on the wire. */
@@ -26,7 +27,7 @@ class Message {
   }
 
   get text () {
-    return this.payload.toString()
+    return textOf(this.payload)
   }
 
   json () {
@@ -58,7 +59,7 @@ function isNotice (topic) {
  * @param {Message | undefined} known the value that was last seen on its topic
  */
 function isSame (message, known) {
-  if (!known?.payload.equals(message.payload)) return false
+  if (!known || !equalBytes(known.payload, message.payload)) return false
   return isNotice(message.topic) || known.version === message.version
 }
 

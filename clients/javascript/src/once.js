@@ -1,5 +1,5 @@
 // Draws the IDs that make a second attempt harmless. The cluster has room for about 17,000 a second.
-const { randomUUID } = require('node:crypto')
+const { randomId } = require('./platform')
 
 // Messages without a condition take at most a third of that room, which leaves some for bids and transactions.
 const PER_SECOND = 5000
@@ -20,7 +20,7 @@ class OnceIds {
   /** @param {import('./outgoing').Outgoing} message */
   draw ({ qos, idempotent, conditional, userProperties }) {
     if (qos === 0 || idempotent || userProperties['foxmq-once']) return undefined
-    if (conditional) return randomUUID()
+    if (conditional) return randomId()
 
     const now = performance.now()
     this.spare = Math.min(BURST, this.spare + PER_SECOND * (now - this.countedAt) / 1000)
@@ -29,7 +29,7 @@ class OnceIds {
     if (this.hasRunOut) return undefined
 
     this.spare--
-    return OPTIONAL + randomUUID()
+    return OPTIONAL + randomId()
   }
 
   /** The cluster is out of room, so messages without a condition do without an ID for a while. */

@@ -1,11 +1,11 @@
 // Builds the messages for publish and transact.
 const check = require('./check')
-const { withUserProperties } = require('./codec')
+const { base64Of, bytesOf, textOf } = require('./platform')
 
 /**
  * @typedef {object} Outgoing
  * @property {string} topic
- * @property {Buffer} payload of an atomic publish, only the messages
+ * @property {Uint8Array} payload of an atomic publish, only the messages
  * @property {0 | 1} qos
  * @property {boolean} retain
  * @property {import('..').Properties} userProperties
@@ -69,12 +69,9 @@ function duration (milliseconds, name) {
   return `${Math.ceil(check.number(milliseconds, name, 0, MAX_EXPIRY))}ms`
 }
 
-/**
- * The codec accepts no undefined properties.
- * @param {import('..').PublishOptions} options
- */
+/** @param {import('..').PublishOptions} options */
 function propertiesOf ({ expiry, contentType, responseTopic, correlationData }) {
-  /** @type {NonNullable<import('mqtt-packet').Packet['properties']>} */
+  /** @type {import('./codec').PacketProperties} */
   const properties = {}
   if (expiry !== undefined) properties.messageExpiryInterval = Math.ceil(check.number(expiry, 'expiry', 1, MAX_EXPIRY) / 1000)
   if (contentType !== undefined) properties.contentType = check.text(contentType, 'contentType')
@@ -119,9 +116,9 @@ function transaction (writes, conditions) {
   }
 
   const messages = values.map(({ topic, payload }) => (
-    { topic, retain: true, payload: payload.toString('base64'), payload_encoding: 'base64' }
+    { topic, retain: true, payload: base64Of(payload), payload_encoding: 'base64' }
   ))
-  const payload = Buffer.from(JSON.stringify(messages))
+  const payload = bytesOf(JSON.stringify(messages))
   return { topic: ATOMIC, payload, qos: 1, retain: false, userProperties: { 'foxmq-if': conditions }, conditional: true, anyOrder: true }
 }
 
@@ -144,14 +141,15 @@ function packetOf ({ topic, payload, qos, retain, properties, userProperties, id
   const packet = { cmd: 'publish', topic, payload, qos, retain }
   const conditions = [fence ?? [], userProperties['foxmq-if'] ?? []].flat()
   if (topic === ATOMIC) {
-    return { ...packet, payload: `{"if":${JSON.stringify(conditions)},"once":${JSON.stringify(once ?? null)},"messages":${payload}}` }
+    const envelope = `{"if":${JSON.stringify(conditions)},"once":${JSON.stringify(once ?? null)},"messages":${textOf(payload)}}`
+    return { ...packet, payload: bytesOf(envelope) }
   }
 
   const user = { ...userProperties }
   if (conditions.length > 0) user['foxmq-if'] = conditions
   if (once) user['foxmq-once'] = once
   if (qos === 1 && !idempotent && !user['foxmq-once']) user['foxmq-reply'] = '1' // only an instruction gets a version
-  return { ...packet, properties: withUserProperties(properties, user) }
+  return { ...packet, properties: { ...properties, userProperties: user } }
 }
 
 /**
@@ -160,8 +158,8 @@ function packetOf ({ topic, payload, qos, retain, properties, userProperties, id
  * @param {string | undefined} once
  */
 function probeOf ({ userProperties }, once) {
-  const properties = withUserProperties({}, { 'foxmq-once': once ?? userProperties['foxmq-once'] })
-  return { cmd: 'publish', topic: NEVER_PUBLISHED, payload: '', qos: 1, retain: false, properties }
+  const properties = { userProperties: { 'foxmq-once': once ?? userProperties['foxmq-once'] } }
+  return { cmd: 'publish', topic: NEVER_PUBLISHED, qos: 1, retain: false, properties }
 }
 
 /**

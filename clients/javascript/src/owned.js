@@ -1,6 +1,7 @@
 // An owned value ends with its connection, so each new connection writes it again.
 const check = require('./check')
 const { hasCode } = require('./errors')
+const { bytesOf } = require('./platform')
 
 class Owned {
   /**
@@ -14,7 +15,7 @@ class Owned {
     this.topic = topic
     this.owned = owned
 
-    /** @type {Buffer | undefined} the latest value that has, or may have, taken effect */
+    /** @type {Uint8Array | undefined} the latest value that has, or may have, taken effect */
     this.value = undefined
     /** @type {import('./connection').Connection | undefined} the last one that was given the value */
     this.writtenOn = undefined
@@ -71,7 +72,7 @@ class Owned {
     if (!mayExist) return
 
     // The deletion goes on after a timeout, since nobody else would delete the value.
-    const deleted = this.write('release', Buffer.from(''), { 'foxmq-if': 'mine' }, { timeout: Infinity })
+    const deleted = this.write('release', bytesOf(''), { 'foxmq-if': 'mine' }, { timeout: Infinity })
     await this.link.awaitRelease(this.topic, deleted, options).catch((error) => {
       if (!hasCode(error, 'conflict')) throw error
     })
@@ -80,7 +81,7 @@ class Owned {
   /**
    * These writes have no ID: the effect of an earlier attempt has ended with its connection.
    * @param {string} verb
-   * @param {Buffer} payload
+   * @param {Uint8Array} payload
    * @param {import('..').Properties} userProperties
    * @param {import('..').WaitOptions} options
    */

@@ -286,7 +286,7 @@ class Publisher {
 
   /**
    * @param {Pending} pending
-   * @param {import('mqtt-packet').Packet} [answer]
+   * @param {import('./codec').Packet} [answer]
    */
   onAccepted (pending, answer) {
     const { action, message, noRoom, result } = pending
@@ -386,7 +386,7 @@ function mayRepeat ({ firstSent, message, once }) {
 /**
  * A refusal speaks for earlier attempts only if it comes from a cluster that still remembers the ID.
  * @param {Pending} pending
- * @param {import('mqtt-packet').Packet} [answer]
+ * @param {import('./codec').Packet} [answer]
  */
 function isWhollyRefused (pending, answer) {
   return pending.attempts === 1 || (answer && mayRepeat(pending))

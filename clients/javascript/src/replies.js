@@ -1,7 +1,7 @@
 // Request and reply, by MQTT 5's Response Topic and Correlation Data.
-const { randomUUID } = require('node:crypto')
 const { NOT_AUTHORIZED, FoxMQError, hasCode, wrap } = require('./errors')
 const { single } = require('./outgoing')
+const { randomId, textOf } = require('./platform')
 const { Deferred, ignore } = require('./waiting')
 
 /**
@@ -21,7 +21,7 @@ class Requester {
 
     // The rules that serve Go clients cover this topic too. A topic cannot have the wildcards of a user's name.
     const user = (client.link.settings.username ?? '').replace(/[+#]/g, '_')
-    this.defaultTopic = `foxmq/${user}/client/js/${randomUUID()}/reply`
+    this.defaultTopic = `foxmq/${user}/client/js/${randomId()}/reply`
     /** @type {Map<string, Inbox>} by response topic */
     this.inboxes = new Map()
   }
@@ -33,7 +33,7 @@ class Requester {
    */
   async request (topic, payload, options) {
     const { responseTopic = this.defaultTopic } = options
-    const key = randomUUID()
+    const key = randomId()
     const message = single(topic, payload, { ...options, responseTopic, correlationData: key }, false)
     const { link, publisher } = this.client.parts
 
@@ -95,7 +95,7 @@ class Inbox {
 
   async receive () {
     for await (const message of await this.opened) {
-      this.waiting.get(`${message.correlationData}`)?.resolve(message)
+      if (message.correlationData) this.waiting.get(textOf(message.correlationData))?.resolve(message)
     }
   }
 

@@ -1,6 +1,5 @@
 // The order in which a link tries its servers. The list keeps its order, and each address of a name has its turn.
-const dns = require('node:dns')
-const { isIP } = require('node:net')
+const { addressesOf, familyOf } = require('./network')
 const { Deferred, after } = require('./waiting')
 
 /**
@@ -50,9 +49,9 @@ class Servers {
    * @param {(label: string) => boolean} holds
    */
   every (holds) {
-    return this.list.every((server) => [4, 6].some((family) => {
-      const addresses = server.addresses.filter((address) => isIP(address) === family)
-      return addresses.length > 0 && addresses.every((address) => holds(labelOf(server, address)))
+    return this.list.every((server) => server.addresses.map(familyOf).some((family) => {
+      const addresses = server.addresses.filter((address) => familyOf(address) === family)
+      return addresses.every((address) => holds(labelOf(server, address)))
     }))
   }
 
@@ -75,8 +74,8 @@ class Servers {
     const [server] = this.list
     server.addresses = merge(server.addresses, server.found)
 
-    const { name, host, port, tls, addresses: [address] } = server
-    return { name, host, port, tls, address, label: labelOf(server, address) }
+    const { name, host, port, tls, url, addresses: [address] } = server
+    return { name, host, port, tls, url, address, label: labelOf(server, address) }
   }
 
   /** Goes on to the next address, and to the next server after the last one. */
@@ -124,7 +123,7 @@ function merge (known, found) {
  * @param {string[]} addresses
  */
 function alternateFamilies (addresses) {
-  const first = addresses.filter((address) => isIP(address) === isIP(addresses[0]))
+  const first = addresses.filter((address) => familyOf(address) === familyOf(addresses[0]))
   const second = addresses.filter((address) => !first.includes(address))
   return addresses.flatMap((_, i) => [first[i] ?? [], second[i] ?? []].flat())
 }
@@ -144,19 +143,11 @@ function troubleOf (lookup, limit) {
 
 /** @param {string} host */
 async function lookUp (host) {
-  if (isIP(host)) return [host]
+  if (familyOf(host)) return [host]
 
-  const lookup = lookups.get(host) ?? askSystem(host).finally(() => lookups.delete(host))
+  const lookup = lookups.get(host) ?? addressesOf(host).finally(() => lookups.delete(host))
   lookups.set(host, lookup)
   return lookup
-}
-
-/** @param {string} host */
-async function askSystem (host) {
-  // As in net.connect, a machine without IPv6 gets no such addresses. On Windows, this hint would hide localhost.
-  const hints = process.platform === 'win32' ? 0 : dns.ADDRCONFIG
-  const found = await dns.promises.lookup(host, { all: true, hints })
-  return found.map(({ address }) => address)
 }
 
 module.exports = { Servers }

@@ -1,10 +1,10 @@
 // A second connection for subscriptions, whose session collects their messages while the client reconnects.
 //
 // On the client's own connection, a session would also store each read, and a backlog would delay the resumption of claims.
-const { randomUUID } = require('node:crypto')
 const { NOT_AUTHORIZED, wrap } = require('./errors')
 const { SNAPSHOT, Feed, Feeds } = require('./feeds')
 const { Link } = require('./link')
+const { randomId } = require('./platform')
 const { Subscription, momentOf } = require('./subscription')
 
 /**
@@ -28,7 +28,7 @@ class Session extends Feeds {
    * @param {string} name ends its client ID; with a random one, no later process inherits the session
    * @param {{ shared?: boolean, yields?: boolean }} terms
    */
-  constructor (client, name = randomUUID().slice(0, 8), terms = {}) {
+  constructor (client, name = randomId().slice(0, 8), terms = {}) {
     const clientId = client.sideId(`subscribe-${name}`)
     const { settings, servers } = client
     super(new Link({ ...settings, servers, clientId, will: undefined, onStatus: undefined, sessionExpiry: EXPIRY, ...terms }))

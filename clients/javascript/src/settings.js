@@ -1,10 +1,12 @@
 // Turns the arguments of connect into settings.
 const check = require('./check')
 const { Logins } = require('./logins')
+const { checkServer, checkTls } = require('./network')
 const { Servers } = require('./servers')
 
 /**
- * @typedef {ReturnType<typeof parseServer>} Server
+ * @typedef {{ name: string, host: string, port: number, tls?: import('..').TlsOptions, url?: string }} Server
+ *   url is that of a WebSocket
  * @typedef {ReturnType<typeof readSettings> & { jobs?: number, sessionExpiry?: number, shared?: boolean, yields?: boolean }} Settings
  *   jobs is a worker's concurrency; sessionExpiry is in seconds; shared means that it serves a shared subscription;
  *   yields sets foxmq-yield
@@ -28,7 +30,7 @@ function readSettings (servers, options) {
 
   const tls = readTls(options.tls)
   return {
-    servers: new Servers(addresses.map((address) => parseServer(check.text(address, 'a server').trim(), tls))),
+    servers: new Servers(addresses.map((address) => readServer(check.text(address, 'a server').trim(), tls))),
     clientId: check.text(clientId ?? '', 'clientId'),
     username: username ? check.text(username, 'username') : undefined,
     password,
@@ -54,35 +56,63 @@ function readTls (tls) {
   if (!tls) return undefined
   if (tls === true) return {}
 
-  for (const pem of [tls.ca, tls.cert, tls.key].flat()) {
-    if (typeof pem === 'string' && !pem.includes('-----BEGIN')) {
-      throw new TypeError('tls.ca, tls.cert and tls.key must be contents in PEM; read a file with fs.readFileSync')
-    }
-  }
-  require('node:tls').createSecureContext(tls) // throws for a key that does not fit its certificate
+  checkTls(tls)
   return structuredClone(tls)
+}
+
+/**
+ * @param {string} text
+ * @param {import('..').TlsOptions | undefined} tls
+ */
+function readServer (text, tls) {
+  if (text.includes('@')) throw new TypeError('give the login as username and password, not in a server\'s URL')
+
+  const server = /^wss?:\/\//.test(text) ? parseWebSocketUrl(text, tls) : parseAddress(text, tls)
+  check.number(server.port, `the port of "${server.name}"`, 1, 65535)
+  if (tls && !server.tls) {
+    throw new TypeError(`the option tls is set, but "${server.name}" is unencrypted; use ${server.url ? 'wss' : 'mqtts'}://`)
+  }
+  checkServer(server)
+  return server
 }
 
 /**
  * @param {string} name
  * @param {import('..').TlsOptions | undefined} tls
+ * @returns {Server}
  */
-function parseServer (name, tls) {
-  if (name.includes('@')) throw new TypeError('give the login as username and password, not in a server\'s URL')
-
+function parseAddress (name, tls) {
   const parts = /^(?:(mqtts?|tcp|tls|ssl):\/\/)?(?:\[([^\]]+)\]|([^\s:/,]+))(?::(\d+))?\/?$/.exec(name)
-  if (!parts) throw new TypeError(`the server "${name}" must be host:port, [IPv6]:port, or such an mqtt:// or mqtts:// URL`)
+  if (!parts) throw new TypeError(`the server "${name}" must be host:port, [IPv6]:port, or such a URL with mqtt, mqtts, ws or wss`)
 
   const [, scheme = tls ? 'mqtts' : 'mqtt', ipv6, host = ipv6, port] = parts
   const secure = scheme !== 'mqtt' && scheme !== 'tcp'
-  if (tls && !secure) throw new TypeError(`the option tls is set, but "${name}" is unencrypted; use mqtts://`)
-
   const defaultPort = secure ? 8883 : 1883
-  return {
-    name,
-    host,
-    port: check.number(Number(port ?? defaultPort), `the port of "${name}"`, 1, 65535),
-    tls: secure ? tls ?? {} : undefined
+  return { name, host, port: Number(port ?? defaultPort), tls: secure ? tls ?? {} : undefined }
+}
+
+/**
+ * @param {string} text
+ * @param {import('..').TlsOptions | undefined} tls
+ * @returns {Server}
+ */
+function parseWebSocketUrl (text, tls) {
+  const [name] = text.split('?') // errors name the server, and a query may hold a secret
+  const url = parseUrl(text)
+  if (!url || text.includes('#')) throw new TypeError(`the server "${name}" must be a URL such as ws://host:8080/path, without #`)
+
+  const secure = url.protocol === 'wss:'
+  const defaultPort = secure ? 443 : 80
+  const host = url.hostname.replace(/^\[|\]$/g, '')
+  return { name, host, port: Number(url.port || defaultPort), tls: secure ? tls ?? {} : undefined, url: url.href }
+}
+
+/** @param {string} text */
+function parseUrl (text) {
+  try {
+    return new URL(text)
+  } catch {
+    return undefined
   }
 }
 

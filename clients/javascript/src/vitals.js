@@ -1,31 +1,37 @@
+const { now, sharedMemory } = require('./platform')
+
 const ALIVE_UNTIL = 0
 const UNREAD_BYTES = 1
 const HEARD_AT = 2
 
-/** What both threads must know about a connection without waiting for a message. */
+/** What a connection and its transport must know without waiting for a message, since they may run in two threads. */
 class Vitals {
-  constructor (memory = new SharedArrayBuffer(24)) {
+  constructor (memory = sharedMemory(24)) {
     this.memory = memory
     this.cells = new BigInt64Array(memory)
   }
 
   /** Whether the connection is open, and the node has been heard lately. */
   get alive () {
-    return process.hrtime.bigint() < Atomics.load(this.cells, ALIVE_UNTIL)
+    return now() < Number(Atomics.load(this.cells, ALIVE_UNTIL))
   }
 
-  /** @param {number} milliseconds */
-  liveFor (milliseconds) {
-    Atomics.store(this.cells, ALIVE_UNTIL, process.hrtime.bigint() + BigInt(Math.round(milliseconds * 1e6)))
+  /** @param {number} time */
+  liveUntil (time) {
+    Atomics.store(this.cells, ALIVE_UNTIL, BigInt(Math.floor(time)))
   }
 
   /** The milliseconds since the node was last heard. */
   get silence () {
-    return Number(process.hrtime.bigint() - Atomics.load(this.cells, HEARD_AT)) / 1e6
+    return now() - this.heardAt
   }
 
-  noteHeard () {
-    Atomics.store(this.cells, HEARD_AT, process.hrtime.bigint())
+  get heardAt () {
+    return Number(Atomics.load(this.cells, HEARD_AT))
+  }
+
+  set heardAt (time) {
+    Atomics.store(this.cells, HEARD_AT, BigInt(Math.floor(time)))
   }
 
   /** The size of the packets that the program's thread has not handled yet. */

@@ -1,4 +1,5 @@
 // Promises, timers and signals.
+const { startTimer } = require('./platform')
 
 const MAX_TIMER = 2 ** 31 - 1
 const TIMEOUT_STEPS = 8
@@ -30,15 +31,15 @@ class Deferred {
  * @param {() => void} fire
  */
 function after (delay, fire) {
-  let timer = 0
+  let cancel = ignore
 
   /** @param {number} left */
   function start (left) {
-    timer = setTimeout(left > MAX_TIMER ? () => start(left - MAX_TIMER) : fire, Math.min(left, MAX_TIMER))
+    cancel = startTimer(Math.min(left, MAX_TIMER), left > MAX_TIMER ? () => start(left - MAX_TIMER) : fire)
   }
 
   start(delay)
-  return () => clearTimeout(timer)
+  return () => cancel()
 }
 
 /**

@@ -1,4 +1,5 @@
 // Emits warnings at a limited rate. They do not go to onError, which may end the program.
+const { emitWarning } = require('./platform')
 
 const PERIOD = 10000
 
@@ -23,7 +24,7 @@ class Warnings {
     if (this.subjects.has(subject) || this.subjects.size >= this.maxSubjects) return
 
     this.subjects.add(subject)
-    process.emitWarning(text, 'FoxMQWarning')
+    emitWarning(text)
   }
 }
 

@@ -1,19 +1,18 @@
 // A worker has a connection of its own. Its Receive Maximum keeps it from taking more jobs than it runs, whatever the
 // queue's prefetch, and unacknowledged jobs hold up none of the client's other messages.
-const { AsyncLocalStorage } = require('node:async_hooks')
-const { setTimeout: sleep } = require('node:timers/promises')
 const check = require('./check')
 const { PROBE_FILTER, subscriptionIds, userProperty } = require('./codec')
 const { FAILURE, INVALID_FILTER, hasCode, wrap } = require('./errors')
 const { Fifo } = require('./fifo')
 const { Link } = require('./link')
 const { Message } = require('./message')
+const { currentHandler, nextTurn, sleep } = require('./platform')
 const { Deferred, ignore, onAbort } = require('./waiting')
 
 /**
  * @typedef {import('./errors').FoxMQError} FoxMQError
  * @typedef {import('./connection').Connection} Connection
- * @typedef {{ key: string, packet: import('mqtt-packet').Packet, connection: Connection, returned: AbortController }} Delivery
+ * @typedef {{ key: string, packet: import('./codec').Packet, connection: Connection, returned: AbortController }} Delivery
  */
 
 const MAX_CONCURRENCY = 1024
@@ -33,9 +32,6 @@ const JOB_PROPERTIES = { 'foxmq-job': '1', 'foxmq-order': '1', 'foxmq-sender': '
 
 const REJOIN_TIME = 2000
 const MISSING_QUEUE = 'the queue does not exist, and the client may only join it' // in a node's reason string
-
-/** @type {AsyncLocalStorage<{ running: boolean }>} */
-const currentHandler = new AsyncLocalStorage()
 
 /** Reports whether the caller is a handler, which must not wait for its own end. */
 function insideHandler () {
@@ -125,7 +121,7 @@ class Worker {
     this.subscribed = false
     this.waiting = new Fifo([...this.waiting.items].filter(({ packet }) => packet.qos === 0))
     for (const delivery of this.running.values()) {
-      sleep(this.keepsJobs ? KEPT_TIME : 0, undefined, { ref: false }).then(() => this.signalReturned(delivery, error))
+      sleep(this.keepsJobs ? KEPT_TIME : 0).then(() => this.signalReturned(delivery, error))
     }
   }
 
@@ -140,7 +136,7 @@ class Worker {
 
   /**
    * @param {Connection} connection
-   * @param {import('mqtt-packet').Packet} [suback]
+   * @param {import('./codec').Packet} [suback]
    */
   onJoined (connection, suback) {
     if (suback) this.warnOfSettings(suback)
@@ -149,7 +145,7 @@ class Worker {
     this.confirm(connection)
   }
 
-  /** @param {import('mqtt-packet').Packet} suback has the queue's values of those settings that differ */
+  /** @param {import('./codec').Packet} suback has the queue's values of those settings that differ */
   warnOfSettings (suback) {
     /** @param {string} name */
     const inForce = (name) => userProperty(suback, SETTING_PREFIX + name)
@@ -189,7 +185,7 @@ class Worker {
    */
   awaitConfirmation (key) {
     this.unconfirmed.add(key)
-    sleep(KEPT_TIME, undefined, { ref: false }).then(() => this.giveUp(key))
+    sleep(KEPT_TIME).then(() => this.giveUp(key))
     if (this.stoppingOn) this.confirm(this.stoppingOn)
     this.giveUpIfUnreachable()
   }
@@ -232,14 +228,14 @@ class Worker {
     }
 
     this.link.report(wrap('refused', 'a worker waits for its queue', error))
-    await sleep(REJOIN_TIME, undefined, { ref: false })
+    await sleep(REJOIN_TIME)
     if (connection.error) return
 
     this.subscribed = false
     this.advance()
   }
 
-  /** @param {import('mqtt-packet').Packet} packet */
+  /** @param {import('./codec').Packet} packet */
   message (packet) {
     const { connection } = this.link
     if (!connection) return
@@ -341,7 +337,7 @@ class Worker {
     this.running.set(key, delivery)
 
     // Let the caller of work get its worker, and the connection its other packets, before a handler blocks.
-    await new Promise((resolve) => setImmediate(resolve))
+    await nextTurn()
 
     // While another handler has blocked, the job may have returned to the queue.
     const latest = this.running.get(key) ?? delivery

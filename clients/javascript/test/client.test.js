@@ -8,6 +8,7 @@ describe('the client', { timeout: 600000 }, () => {
 
   require('./connecting')
   require('./finding')
+  require('./websockets')
   require('./writing')
   require('./bidding')
   require('./reading')

@@ -7,8 +7,9 @@ const net = require('node:net')
 const os = require('node:os')
 const path = require('node:path')
 const { setTimeout: sleep } = require('node:timers/promises')
+const mqtt = require('mqtt-packet')
 const { connect } = require('..')
-const { createParser, encode } = require('../src/codec')
+const { Decoder } = require('../src/decode')
 
 const PERMISSIONS = `default = "deny"
 [permissions.agent]
@@ -65,9 +66,10 @@ class Node {
   }
 
   async launch () {
-    [this.address, this.tlsAddress, this.admin] = await freeAddresses(3)
+    [this.address, this.tlsAddress, this.wsAddress, this.wssAddress, this.admin] = await freeAddresses(5)
     this.process = spawn(this.program, [
       'run', `--mqtt-addr=${this.address}`, '--mqtts', `--mqtts-addr=${this.tlsAddress}`, `--admin-addr=${this.admin}`,
+      '--websockets', `--websockets-addr=${this.wsAddress}`, '--secure-websockets', `--secure-websockets-addr=${this.wssAddress}`,
       '--cluster-addr=127.0.0.1:0', '--max-packet-size=2097152', '--max-inflight=64', '--max-inflight-out=64',
       '--max-topic-levels=16'
     ], { cwd: this.directory, env: {} })
@@ -148,10 +150,10 @@ class Proxy {
     this.upstreams.push(upstream)
     client.pipe(upstream)
 
-    const parser = createParser().on('packet', (packet) => {
-      if (this.passes(packet)) client.write(encode(packet))
+    const decoder = new Decoder((packet) => {
+      if (this.passes(packet)) client.write(mqtt.generate(packet, { protocolVersion: 5 }))
     })
-    upstream.on('data', (data) => parser.parse(data))
+    upstream.on('data', (data) => decoder.push(data))
     upstream.on('close', () => client.end())
   }
 

@@ -1,8 +1,8 @@
-// What the package uses of Node.js and mqtt-packet, so that tsc alone can check it. This file is not installed.
+// What the package uses of Node.js and ws, so that tsc alone can check it. This file is not installed.
 
 declare const __dirname: string
 declare function require(name: string): unknown
-declare function setImmediate(callback: (value?: unknown) => void): void
+declare function setImmediate(callback: () => void): void
 
 declare const process: {
   argv: string[]
@@ -22,7 +22,9 @@ interface Buffer extends Uint8Array {
 }
 
 declare const Buffer: {
+  new (): Buffer
   from(data: string | Uint8Array): Buffer
+  from(memory: ArrayBufferLike, offset: number, length: number): Buffer
   byteLength(text: string): number
 }
 
@@ -48,12 +50,13 @@ declare module 'node:timers/promises' {
 }
 
 declare module 'node:net' {
+  type SocketError = Error & { code?: string, reason?: string }
   interface Socket {
     authorizationError?: unknown
     on(event: 'data', listener: (data: Buffer) => void): void
-    on(event: 'error', listener: (error: Error & { code?: string, reason?: string }) => void): void
+    on(event: 'error', listener: (error: SocketError) => void): void
     on(event: 'close' | 'connect', listener: () => void): void
-    setNoDelay(): void
+    setNoDelay(): Socket
     write(data: Uint8Array, written?: (error?: Error) => void): void
     destroy(): void
   }
@@ -64,6 +67,14 @@ declare module 'node:net' {
 declare module 'node:tls' {
   function connect(options: { host: string, port: number, servername?: string }): import('node:net').Socket
   function createSecureContext(options: object): unknown
+}
+
+declare module 'node:http' {
+  class Agent {}
+}
+
+declare module 'node:https' {
+  class Agent {}
 }
 
 declare module 'node:worker_threads' {
@@ -86,39 +97,15 @@ declare module 'node:worker_threads' {
   const parentPort: MessagePort
 }
 
-declare module 'mqtt-packet' {
-  /** A received packet. Each kind has only its own fields. */
-  interface Packet {
-    cmd: string
-    length: number
-    messageId: number
-    reasonCode?: number
-    granted?: number[]
-    topic: string
-    payload: Uint8Array
-    qos: number
-    retain: boolean
-    properties?: {
-      assignedClientIdentifier?: string
-      contentType?: string
-      correlationData?: Uint8Array
-      maximumPacketSize?: number
-      messageExpiryInterval?: number
-      reasonString?: string
-      receiveMaximum?: number
-      responseTopic?: string
-      serverKeepAlive?: number
-      subscriptionIdentifier?: number | number[]
-      userProperties?: Record<string, string | string[]>
-    }
+declare module 'ws' {
+  class WebSocket {
+    constructor(url: string, protocol: string, options: { agent: object, perMessageDeflate: boolean, maxPayload: number })
+    on(event: 'open' | 'close', listener: () => void): void
+    on(event: 'message', listener: (data: Buffer) => void): void
+    on(event: 'error', listener: (error: import('node:net').SocketError) => void): void
+    on(event: 'unexpected-response', listener: (request: unknown, response: { statusCode: number }) => void): void
+    send(data: Uint8Array, written?: (error?: Error) => void): void
+    terminate(): void
   }
-  interface Parser {
-    on(event: 'packet', listener: (packet: Packet) => void): void
-    on(event: 'error', listener: (error: Error) => void): void
-    parse(data: Buffer): void
-    _parseStringPair(): { name: string, value: string }
-  }
-  function parser(options: { protocolVersion: number }): Parser
-  function generate(packet: object, options: { protocolVersion: number }): Buffer
-  const writeToStream: { cacheNumbers: boolean }
+  export = WebSocket
 }

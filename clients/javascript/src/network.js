@@ -1,0 +1,69 @@
+// How Node.js reaches a server. For a browser, package.json puts network.browser.js in its place.
+const dns = require('node:dns')
+const { isIP } = require('node:net')
+const { MessageChannel, Worker } = require('node:worker_threads')
+
+/** @type {Worker | undefined} */
+let thread
+/** @type {Error | undefined} */
+let threadError
+
+/**
+ * Starts a transport in the thread that owns all sockets.
+ * @param {import('./transport').Dial} dial
+ * @param {import('./transport').Owner} owner
+ * @returns {import('./transport').Controls}
+ */
+function startTransport (dial, owner) {
+  if (!thread) {
+    thread = new Worker(`${__dirname}/thread.js`, { execArgv: [] })
+    thread.unref() // only open connections keep the process alive
+    thread.on('error', (error) => {
+      thread = undefined
+      threadError = error
+    })
+  }
+
+  const { port1: port, port2 } = new MessageChannel()
+  thread.postMessage({ dial, port: port2 }, [port2])
+  port.on('message', owner.receive)
+  port.on('close', () => owner.closed(threadError))
+  return { obey: (command) => port.postMessage(command), close: () => port.close() }
+}
+
+/**
+ * Throws if this platform cannot use a server. Node.js can use all.
+ * @type {(server: import('./settings').Server) => void}
+ */
+const checkServer = () => {}
+
+/**
+ * Throws if the settings for TLS cannot work.
+ * @param {import('..').TlsOptions} tls
+ */
+function checkTls (tls) {
+  for (const pem of [tls.ca, tls.cert, tls.key].flat()) {
+    if (typeof pem === 'string' && !pem.includes('-----BEGIN')) {
+      throw new TypeError('tls.ca, tls.cert and tls.key must be contents in PEM; read a file with fs.readFileSync')
+    }
+  }
+  require('node:tls').createSecureContext(tls) // throws for a key that does not fit its certificate
+}
+
+/** @param {string} host */
+async function addressesOf (host) {
+  // As in net.connect, a machine without IPv6 gets no such addresses. On Windows, this hint would hide localhost.
+  const hints = process.platform === 'win32' ? 0 : dns.ADDRCONFIG
+  const found = await dns.promises.lookup(host, { all: true, hints })
+  return found.map(({ address }) => address)
+}
+
+/**
+ * Returns 4 or 6 for an IP address, and 0 for a name.
+ * @param {string} host
+ */
+function familyOf (host) {
+  return isIP(host)
+}
+
+module.exports = { startTransport, checkServer, checkTls, addressesOf, familyOf }

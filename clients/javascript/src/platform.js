@@ -1,0 +1,121 @@
+// Bytes, time and other basics in Node.js. For a browser, package.json puts platform.browser.js in its place.
+const { AsyncLocalStorage } = require('node:async_hooks')
+const crypto = require('node:crypto')
+const timers = require('node:timers/promises')
+
+/** @typedef {{ running: boolean }} HandlerContext */
+
+/**
+ * Returns a copy, of the kind that the program gets.
+ * @param {string | Uint8Array} value
+ * @returns {Uint8Array}
+ */
+function bytesOf (value) {
+  return Buffer.from(value)
+}
+
+/** @param {Uint8Array} bytes */
+function asBuffer (bytes) {
+  return bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
+/** @param {Uint8Array} bytes */
+function textOf (bytes) {
+  return asBuffer(bytes).toString()
+}
+
+/** @param {Uint8Array} bytes */
+function base64Of (bytes) {
+  return asBuffer(bytes).toString('base64')
+}
+
+/** @param {string} text */
+function byteLength (text) {
+  return Buffer.byteLength(text)
+}
+
+/**
+ * @param {Uint8Array} a
+ * @param {Uint8Array} b
+ */
+function equalBytes (a, b) {
+  return asBuffer(a).equals(b)
+}
+
+/** Returns a text that nobody can guess, and that begins with 8 hex digits. */
+function randomId () {
+  return crypto.randomUUID()
+}
+
+/**
+ * Returns 8 hex digits. They end client IDs, so they must not change between releases.
+ * @param {string} text
+ */
+function shortHash (text) {
+  return crypto.createHash('sha256').update(text).digest('hex').slice(0, 8)
+}
+
+/** Returns milliseconds, by a clock that all threads share. */
+function now () {
+  return Number(process.hrtime.bigint()) / 1e6
+}
+
+/**
+ * Returns a function that cancels the timer.
+ * @param {number} delay
+ * @param {() => void} fire
+ */
+function startTimer (delay, fire) {
+  const timer = setTimeout(fire, delay)
+  return () => clearTimeout(timer)
+}
+
+/**
+ * It does not keep the process alive.
+ * @param {number} delay
+ */
+function sleep (delay) {
+  return timers.setTimeout(delay, undefined, { ref: false })
+}
+
+/**
+ * Resolves when the event loop has had a turn.
+ * @returns {Promise<void>}
+ */
+function nextTurn () {
+  return new Promise((resolve) => setImmediate(resolve))
+}
+
+/**
+ * Returns memory that a transport can share with its connection.
+ * @param {number} size
+ * @returns {ArrayBufferLike}
+ */
+function sharedMemory (size) {
+  return new SharedArrayBuffer(size)
+}
+
+/** @param {string} text */
+function emitWarning (text) {
+  process.emitWarning(text, 'FoxMQWarning')
+}
+
+/** @type {AsyncLocalStorage<HandlerContext>} follows a job's handler through all that it calls */
+const currentHandler = new AsyncLocalStorage()
+
+module.exports = {
+  bytesOf,
+  textOf,
+  base64Of,
+  byteLength,
+  equalBytes,
+  randomId,
+  shortHash,
+  now,
+  startTimer,
+  sleep,
+  nextTurn,
+  sharedMemory,
+  emitWarning,
+  currentHandler
+}

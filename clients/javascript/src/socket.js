@@ -1,0 +1,99 @@
+// A transport's socket in Node.js: TCP or TLS, with or without a WebSocket on top.
+const net = require('node:net')
+
+/**
+ * @typedef {import('./servers').Target} Target
+ * @typedef {import('./transport').Socket} Socket
+ * @typedef {import('./transport').SocketEvents} SocketEvents
+ */
+
+const MAX_PACKET_BYTES = 256 << 20
+const NOTHING = new Uint8Array()
+
+/**
+ * @param {Target} server
+ * @param {SocketEvents} events
+ * @returns {Socket}
+ */
+function openSocket (server, events) {
+  if (server.url) return openWebSocket(server.url, server, events)
+
+  const stream = openStream(server)
+  stream.on('connect', events.opened)
+  stream.on('data', events.received)
+  stream.on('error', (error) => reportError(error, stream, events))
+  stream.on('close', events.closed)
+  return {
+    write: (bytes, written) => stream.write(bytes, onSuccess(written)),
+    destroy: () => stream.destroy()
+  }
+}
+
+/**
+ * @param {string} url
+ * @param {Target} server
+ * @param {SocketEvents} events
+ * @returns {Socket}
+ */
+function openWebSocket (url, server, events) {
+  const WebSocket = loadWs()
+  const stream = openStream(server)
+
+  // With this agent, the handshake uses the chosen address, and TLS is the same as without a WebSocket.
+  const { Agent } = server.tls ? require('node:https') : require('node:http')
+  const agent = Object.assign(new Agent(), { createConnection: () => stream })
+  const socket = new WebSocket(url, 'mqtt', { agent, perMessageDeflate: false, maxPayload: MAX_PACKET_BYTES })
+
+  socket.on('open', () => {
+    stream.on('data', () => events.received(NOTHING)) // a part of a large message is a sign of life too
+    events.opened()
+  })
+  socket.on('message', events.received)
+  socket.on('unexpected-response', (_, { statusCode }) => {
+    events.failed(`the server answers the request for a WebSocket with status ${statusCode}; check the port and the path`)
+  })
+  socket.on('error', (error) => reportError(error, stream, events))
+  socket.on('close', events.closed)
+  return {
+    write: (bytes, written) => socket.send(bytes, onSuccess(written)),
+    destroy: () => socket.terminate()
+  }
+}
+
+function loadWs () {
+  try {
+    return require('ws')
+  } catch (cause) {
+    const remedy = 'run "npm install ws", or use Debian\'s node-ws with NODE_PATH=/usr/share/nodejs'
+    throw new Error(`ws:// and wss:// need the package ws: ${remedy}`, { cause })
+  }
+}
+
+/**
+ * Given a name, Node.js would choose among its addresses, and give all but the last only 250 ms.
+ * @param {Target} server
+ */
+function openStream ({ host, address = host, port, tls }) {
+  if (!tls) return net.connect({ host: address, port }).setNoDelay()
+
+  const servername = tls.servername || (net.isIP(host) ? undefined : host) // the certificate must have it
+  return require('node:tls').connect({ ...tls, servername, host: address, port }).setNoDelay()
+}
+
+/**
+ * @param {import('node:net').SocketError} error
+ * @param {import('node:net').Socket} stream
+ * @param {SocketEvents} events
+ */
+function reportError (error, stream, events) {
+  const text = error.reason || error.message || `${error.code}`
+  if (stream.authorizationError || error.code?.startsWith('ERR_SSL_')) events.failedTls(text)
+  else events.failed(text)
+}
+
+/** @param {(() => void) | undefined} written */
+function onSuccess (written) {
+  return written && ((/** @type {unknown} */ error) => error || written())
+}
+
+module.exports = { openSocket }

@@ -1,0 +1,76 @@
+// A transport whose thread pauses, as that of a tab does. The test plays the clock and the node.
+const assert = require('node:assert/strict')
+const { it } = require('node:test')
+const mqtt = require('mqtt-packet')
+const { Transport } = require('../src/transport')
+const { Vitals } = require('../src/vitals')
+
+const PINGREQ = 0xC0
+const MESSAGE = { cmd: 'publish', topic: 'a', payload: 'x' }
+
+/** Its connection lives for 15 s after each sign of life. */
+function connected (t) {
+  let time = 1000000
+  t.mock.method(process.hrtime, 'bigint', () => BigInt(time) * 1000000n)
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+
+  const vitals = new Vitals()
+  const dial = { memory: vitals.memory, connect: [], keepAlive: 10000, patience: 3000 }
+  let events
+  let pings = 0
+  const transport = new Transport(dial, { receive () {} }, (_, given) => {
+    events = given
+    return { write ([first]) { if (first === PINGREQ) pings++ } }
+  })
+
+  const receive = (packet) => events.received(mqtt.generate(packet, { protocolVersion: 5 }))
+  events.opened()
+  receive({ cmd: 'connack', reasonCode: 0, properties: { userProperties: { 'foxmq-level': '11' } } })
+  receive({ cmd: 'unsuback', messageId: 65535, granted: [0] })
+  assert.equal(transport.state, 'ready')
+
+  return {
+    vitals,
+    receive,
+    pause (delay) { time += delay },
+    /** It answers only the pings that were sent before the call. */
+    answerPings () {
+      const due = pings
+      pings = 0
+      for (let i = 0; i < due; i++) receive({ cmd: 'pingresp' })
+    }
+  }
+}
+
+it('is not revived by what has waited in its socket', (t) => {
+  const { vitals, receive, pause } = connected(t)
+  pause(15000)
+  assert.equal(vitals.alive, false)
+  receive(MESSAGE)
+  assert.equal(vitals.alive, false)
+})
+
+it('does not live longer by what has waited during a shorter pause', (t) => {
+  const { vitals, receive, pause } = connected(t)
+  pause(14000)
+  t.mock.timers.tick(250)
+  receive(MESSAGE)
+  assert.equal(vitals.alive, true)
+  pause(1000)
+  assert.equal(vitals.alive, false)
+})
+
+it('outlasts one pause after another, if the node answers its pings', (t) => {
+  const { vitals, receive, pause, answerPings } = connected(t)
+  for (let round = 0; round < 10; round++) {
+    pause(5000)
+    answerPings()
+    receive(MESSAGE)
+    assert.equal(vitals.alive, true)
+  }
+
+  answerPings()
+  pause(1000)
+  receive(MESSAGE)
+  assert.equal(vitals.silence, 0, 'messages count again')
+})
