@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,6 +43,36 @@ func TestBehaviour(t *testing.T) {
 	}
 }
 
+// TestBehaviourOverWebSockets runs JavaScript's scenarios in Chromium, and in Node.js with ws://.
+//
+// Without FOXMQ_LONG, Node.js runs a part of them, which FOXMQ_SEED chooses.
+func TestBehaviourOverWebSockets(t *testing.T) {
+	t.Parallel()
+	needBrowser(t)
+	scenarios := readScenarios(t, scenarioFile)
+	v := versions{today, today}
+
+	play := func(t *testing.T, p packages, all bool) {
+		st := newStage(t, v, p, len(scenarios))
+		st.scheme = "ws://"
+		st.addr = st.node.WebSockets
+		for i, s := range scenarios {
+			if slices.Contains(s.languages, "javascript") && (all || isDrawn(s, "javascript", v)) {
+				st.play(i, s, "javascript", "javascript")
+			}
+		}
+	}
+
+	t.Run("chromium", func(t *testing.T) {
+		site := serve(t, bundlePage(shell{t: t}, "behaviour/driver_page.js"))
+		b := startBrowser(t)
+		p := loadPackages(t, today)
+		p.openPage = func(t *testing.T) *tab { return b.open(t, site) }
+		play(t, p, true)
+	})
+	t.Run("node", func(t *testing.T) { play(t, loadPackages(t, today), os.Getenv("FOXMQ_LONG") != "") })
+}
+
 // TestBehaviourOfReleases runs the scenarios with each release's packages on today's node, and the
 // other way round. They also run on the release alone, which shows whose fault a difference is.
 //
@@ -77,7 +108,11 @@ func isChosen(s *scenario, language string, v versions) bool {
 	if v.packages == v.node {
 		return s.witness == v.node
 	}
+	return isDrawn(s, language, v)
+}
 
+// isDrawn picks a quarter of the runs.
+func isDrawn(s *scenario, language string, v versions) bool {
 	// A hash, so that a new scenario does not change the choice among the others.
 	seed := cmp.Or(os.Getenv("FOXMQ_SEED"), "1")
 	sum := sha256.Sum256(fmt.Append(nil, seed, s.title, language, v))
@@ -91,6 +126,9 @@ type stage struct {
 	packages packages
 	node     *cluster.Node
 	drivers  map[string]*driver // by language
+
+	// The drivers' way to the node. TCP needs no scheme.
+	scheme, addr string
 }
 
 // onlyOneID binds the login of the user "bound" to the client ID "robot".
@@ -121,7 +159,7 @@ func newStage(t *testing.T, v versions, p packages, scenarios int) *stage {
 	}
 
 	node := cluster.New(t, config).Nodes[0]
-	return &stage{t: t, versions: v, packages: p, node: node, drivers: map[string]*driver{}}
+	return &stage{t: t, versions: v, packages: p, node: node, drivers: map[string]*driver{}, addr: node.MQTT}
 }
 
 // runName is what ~ stands for in a scenario. It is also the user of the scenario's own processes.
@@ -149,7 +187,7 @@ func (st *stage) driver(t *testing.T, language string) *driver {
 // login returns the fields of a connect that a step does not set. With its long keep alive, a
 // connection outlasts the stalls of a busy machine.
 func (st *stage) login() string {
-	return fmt.Sprintf("server=%s user=agent password=%s keep-alive=60", st.node.MQTT, password)
+	return fmt.Sprintf("server=%s user=agent password=%s keep-alive=60", st.scheme+st.addr, password)
 }
 
 // play runs the scenario with the given index as a subtest.

@@ -53,11 +53,16 @@ func needPrograms(t *testing.T) {
 	out, err := exec.Command("sh", root+"/test/guard/missing.sh", "clients").Output()
 	kit.Must(t, err)
 	if missing := strings.TrimSpace(string(out)); missing != "" {
-		if os.Getenv("CI") != "" {
-			t.Fatalf("not installed: %s", missing)
-		}
-		t.Skipf("not installed: %s", missing)
+		skipWithout(t, missing)
 	}
+}
+
+func skipWithout(t *testing.T, missing string) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatalf("not installed: %s", missing)
+	}
+	t.Skipf("not installed: %s", missing)
 }
 
 // environment returns the variables for a program in any language, with some more.

@@ -67,13 +67,18 @@ func testGitURL(t *testing.T) {
 }
 
 func testTarball(t *testing.T) {
+	user := installTarball(t)
+	user.runExample("clients/javascript/README.md", "js", "node", "agent.mjs")
+	user.run("node", "-e", "assert(require('foxmq').connect)")
+}
+
+// installTarball returns a project that has installed the package for JavaScript.
+func installTarball(t *testing.T) shell {
 	user := shell{t, t.TempDir(), []string{"npm_config_cache=" + t.TempDir()}}
 	user.write("package.json", "{}")
 	user.run("npm", "pack", copyClients(t)+"/clients/javascript")
 	user.run("npm", "install", user.find("foxmq-*.tgz"))
-
-	user.runExample("clients/javascript/README.md", "js", "node", "agent.mjs")
-	user.run("node", "-e", "assert(require('foxmq').connect)")
+	return user
 }
 
 // copyClients returns a checkout that has only the packages, because a build leaves files behind.

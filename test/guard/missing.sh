@@ -15,6 +15,7 @@ for module in pip setuptools wheel; do
   want python3-$module test -d /usr/lib/python3/dist-packages/$module
 done
 want 'nodejs node-mqtt' test -d /usr/share/nodejs/mqtt
+want node-ws test -d /usr/share/nodejs/ws
 want npm command -v npm
 want git command -v git
 
@@ -31,6 +32,7 @@ want 'gcc libc6-dev' command -v gcc # for the race detector
 want libbearssl-dev test -f /usr/include/bearssl/bearssl.h
 want libmbedtls-dev test -f /usr/include/mbedtls/ssl.h
 want 'chromium fonts-inter fonts-dejavu-core' command -v chromium
+want esbuild command -v esbuild
 want postgresql ls /usr/lib/postgresql/*/bin/initdb
 want 'mariadb-server-core mariadb-client-core' test -x /usr/sbin/mariadbd
 want redis-server test -x /usr/bin/redis-server

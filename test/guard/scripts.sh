@@ -46,3 +46,4 @@ check "$(echo "$python" | grep -vE '^test/|/tests/|/testdata/' || true)" mypy my
 export NODE_PATH=/usr/share/nodejs # where Debian has eslint's modules; a Node.js from elsewhere does not look there
 check "$(newer '\.[cm]?js$')" eslint eslint --format unix --no-eslintrc --config test/guard/eslint.json
 check clients/javascript/tsconfig.json node-typescript tsc --project
+check examples/browser/tsconfig.json node-typescript tsc --project

@@ -1,9 +1,5 @@
-// Makes the scenarios' calls in JavaScript. The argument is the package's folder. behaviour_driver_test.go describes the protocol.
+// Makes the scenarios' calls in JavaScript, both in Node.js and in a page. behaviour_driver_test.go describes the protocol.
 'use strict'
-
-const { once, EventEmitter } = require('node:events')
-const readline = require('node:readline')
-const foxmq = require(process.argv[2])
 
 const PATIENCE = 60000
 const handles = new Map()
@@ -12,18 +8,25 @@ const mapValues = (object, change) => Object.fromEntries(Object.entries(object).
 const defined = (object) => Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined))
 const result = (words, fields = {}) => ({ words, fields })
 
+const textOf = (bytes) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
+const bytesOf = (value) => typeof value === 'string' ? new TextEncoder().encode(value) : value
+const latin1Of = (bytes) => Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')
+const toBase64 = (value) => btoa(latin1Of(bytesOf(value ?? '')))
+const fromBase64 = (text) => new Uint8Array(atob(text).split('').map((character) => character.charCodeAt(0)))
+
 /** One call. Each method returns a new handle, a result, or nothing. */
 class Step {
-  constructor (request) {
-    this.words = request.words.map((word) => Buffer.from(word, 'base64'))
-    this.fields = mapValues(request.fields, (value) => Buffer.from(value, 'base64'))
+  constructor (foxmq, request) {
+    this.foxmq = foxmq
+    this.words = request.words.map(fromBase64)
+    this.fields = mapValues(request.fields, fromBase64)
     this.handle = handles.get(request.handle)
-    this.topic = this.words[0]?.toString()
+    this.topic = this.words[0] && textOf(this.words[0])
     this.timeout = this.time('timeout') ?? PATIENCE
   }
 
   text (name) {
-    return this.fields[name]?.toString()
+    return this.fields[name] && textOf(this.fields[name])
   }
 
   time (name) {
@@ -53,7 +56,7 @@ class Step {
   }
 
   connect () {
-    return foxmq.connect(this.text('server'), {
+    return this.foxmq.connect(this.text('server'), {
       username: this.text('user'),
       password: this.text('password'),
       clientId: this.text('id'),
@@ -83,7 +86,7 @@ class Step {
   }
 
   async swap () {
-    const topics = this.words.map(String)
+    const topics = this.words.map(textOf)
     const [a, b] = topics
     await this.handle.transact(topics, (old) => {
       const half = { [a]: old[b]?.payload ?? null }
@@ -142,7 +145,7 @@ class Step {
   }
 
   finish () {
-    for (const payload of this.words) this.handle.held.get(payload.toString())()
+    for (const payload of this.words) this.handle.held.get(textOf(payload))()
   }
 
   holds () {
@@ -156,14 +159,16 @@ class Step {
 
   async take () {
     const payloads = []
-    while (!payloads.at(-1)?.equals(this.words[0])) payloads.push((await this.handle.next(this.timeout)).payload)
+    const last = latin1Of(this.words[0])
+    do payloads.push((await this.handle.next(this.timeout)).payload)
+    while (latin1Of(payloads.at(-1)) !== last)
     return result(payloads)
   }
 
   async collect () {
     const payloads = []
-    while (payloads.length < Number(this.words[0].toString())) payloads.push((await this.handle.next(this.timeout)).payload)
-    return result(payloads.sort(Buffer.compare))
+    while (payloads.length < Number(textOf(this.words[0]))) payloads.push((await this.handle.next(this.timeout)).payload)
+    return result(payloads.sort((a, b) => latin1Of(a) < latin1Of(b) ? -1 : 1))
   }
 }
 
@@ -201,20 +206,25 @@ class Jobs {
     /** By payload, the functions that let running jobs end. */
     this.held = new Map()
     this.seen = []
-    this.events = new EventEmitter()
+    this.wake = () => {}
   }
 
   async run (job) {
     this.seen.push(job)
-    this.events.emit('job')
+    this.wake()
 
     if (this.holds) return new Promise((resolve) => this.held.set(job.text, resolve))
     if (job.text === 'fail') throw new Error('the job fails')
-    if (job.responseTopic) await this.client.reply(job, Buffer.concat([Buffer.from('re:'), job.payload]))
+    if (job.responseTopic) await this.client.reply(job, new Uint8Array([...bytesOf('re:'), ...job.payload]))
   }
 
   async next (timeout) {
-    if (this.seen.length === 0) await once(this.events, 'job', { signal: AbortSignal.timeout(timeout) })
+    if (this.seen.length > 0) return this.seen.shift()
+
+    await new Promise((resolve, reject) => {
+      this.wake = resolve
+      setTimeout(() => reject(Object.assign(new Error('no job has come'), { code: 'timeout' })), timeout)
+    })
     return this.seen.shift()
   }
 
@@ -238,16 +248,15 @@ function describe (message) {
 }
 
 function kindOf (error) {
-  if (error.cause?.name === 'TimeoutError') return ['timeout']
   if (error.message.endsWith(' is not a function')) return ['missing']
   if (error instanceof TypeError || error instanceof RangeError) return ['invalid']
   if (error.code === 'refused') return ['refused', `0x${error.reasonCode?.toString(16).toUpperCase()}`]
   return [error.code ?? error.name]
 }
 
-async function answer (request) {
+async function answer (foxmq, request) {
   try {
-    const value = await new Step(request)[request.call]()
+    const value = await new Step(foxmq, request)[request.call]()
     if (value?.words) return value
     if (request.keep) handles.set(request.keep, value)
     return result([])
@@ -256,13 +265,12 @@ async function answer (request) {
   }
 }
 
-async function main () {
-  const encode = (value) => Buffer.from(value ?? '').toString('base64')
-  for await (const line of readline.createInterface({ input: process.stdin })) {
-    const { words, fields } = await answer(JSON.parse(line))
-    console.log(JSON.stringify(result(words.map(encode), mapValues(fields, encode))))
+/** Returns a function that answers a request in JSON with its result in JSON. */
+function createDriver (foxmq) {
+  return async (line) => {
+    const { words, fields } = await answer(foxmq, JSON.parse(line))
+    return JSON.stringify(result(words.map(toBase64), mapValues(fields, toBase64)))
   }
-  process.exit()
 }
 
-main()
+module.exports = { createDriver }

@@ -1,0 +1,113 @@
+package clients
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+
+	"github.com/foxmq/foxmq/test/kit/chromium"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+)
+
+// TestBrowser checks what only a page meets, with the package as a user installs and bundles it.
+func TestBrowser(t *testing.T) {
+	t.Parallel()
+	needBrowser(t)
+
+	user := installTarball(t)
+	user.write("page.js", "import { connect } from 'foxmq'\nwindow.connect = connect\n")
+	folder := bundlePage(user, "page.js")
+	site := serve(t, folder)
+	secureSite := httptest.NewTLSServer(http.FileServerFS(os.DirFS(folder)))
+	t.Cleanup(secureSite.Close)
+
+	node := cluster.New(t, cluster.Config{Nodes: 1, Doors: true, Flags: []string{"--websockets-origins", site}}).Nodes[0]
+	server := "ws://" + node.WebSockets
+
+	// A hidden page is throttled as in a user's browser, but after a second instead of minutes.
+	b := startBrowser(t, trusting(secureSite.Certificate()),
+		chromedp.Flag("disable-background-timer-throttling", false),
+		chromedp.Flag("enable-features", "IntensiveWakeUpThrottling:grace_period_seconds/1"))
+
+	t.Run("errors", func(t *testing.T) {
+		otherSite := strings.Replace(site, chromium.Host, "127.0.0.1", 1)
+		for _, test := range []struct{ site, server, options, want string }{
+			{site, node.MQTT, "", "TypeError: a browser cannot reach"},
+			{site, "wss://" + node.SecureWebSockets, "tls: { ca: 'x' }", "TypeError: a page cannot set the option tls"},
+			{site, "wss://" + node.SecureWebSockets, "", "a certificate that the browser trusts"},
+			{otherSite, server, "", "--websockets-origins allows " + otherSite},
+			{secureSite.URL, strings.Replace(server, "127.0.0.1", chromium.Host, 1), "", "insecure WebSocket"},
+		} {
+			got := b.open(t, test.site).run(`return new Promise((resolve) => {
+				connect(%s, { onStatus: ({ error }) => resolve(error), `+test.options+` }).catch(resolve)
+			})`, test.server)
+			if !strings.Contains(got, test.want) {
+				t.Errorf("%s from %s gives %q, want %q", test.server, test.site, got, test.want)
+			}
+		}
+	})
+	t.Run("a machine that sleeps", func(t *testing.T) { testSleep(b.open(t, site), server) })
+	t.Run("back-pressure", func(t *testing.T) { testBackPressure(b.open(t, site), server) })
+	t.Run("a handler that stops its worker", func(t *testing.T) { testStopInHandler(b.open(t, site), server) })
+	t.Run("a hidden page", func(t *testing.T) { testHidden(b.open(t, site), server) })
+}
+
+// testSleep lets only the wall clock go on, as some systems do while they sleep.
+func testSleep(p *tab, server string) {
+	p.run(`
+		const client = await connect(%s, { keepAlive: 60000 })
+		const claim = await client.claim('sleep')
+		const { now } = Date
+
+		Date.now = () => now() - 3600000
+		window.seen = [isSecureContext, claim.held]
+		Date.now = now
+		seen.push(claim.held, (await claim.lost).code, (await client.claim('sleep')).held)`, server)
+	p.await("seen", "false,true,false,claim-lost,true")
+}
+
+// testBackPressure awaits messages at QoS 0, which no answer holds back.
+func testBackPressure(p *tab, server string) {
+	p.run(`
+		const { send } = WebSocket.prototype
+		window.mostBuffered = 0
+		WebSocket.prototype.send = function (data) {
+			send.call(this, data)
+			mostBuffered = Math.max(mostBuffered, this.bufferedAmount)
+		}
+
+		const client = await connect(%s, { keepAlive: 60000 })
+		for (let i = 0; i < 100; i++) await client.publish('flood', new Uint8Array(100000), { qos: 0 })`, server)
+	p.await("mostBuffered > 100000 && mostBuffered < 500000", "true")
+}
+
+func testStopInHandler(p *tab, server string) {
+	p.run(`
+		const client = await connect(%s, { keepAlive: 60000 })
+		const worker = await client.work('last', () => worker.stop(), { filter: 'last' })
+		await client.publish('last', 'x')
+		await worker.done`, server)
+}
+
+// testHidden waits until a chain of timers has stood still for longer than a connection could.
+func testHidden(p *tab, server string) {
+	if os.Getenv("FOXMQ_LONG") == "" {
+		p.t.Skip("it waits for 20 s; set FOXMQ_LONG")
+	}
+
+	p.run(`
+		window.changes = 0
+		window.claim = await (await connect(%s, { onStatus: () => changes++ })).claim('hidden')
+		window.tickedAt = Date.now()
+		setInterval(() => { tickedAt = Date.now() }, 100)`, server)
+	p.setState(page.SetWebLifecycleStateStateFrozen)
+	p.setState(page.SetWebLifecycleStateStateActive)
+
+	p.await("document.hidden && Date.now() - tickedAt > 20000", "true")
+	p.await("[claim.held, changes]", "true,1")
+}
