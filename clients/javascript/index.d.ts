@@ -1,8 +1,9 @@
 // The package's API. All times are in milliseconds.
 
 /**
- * Resolves once a node with a quorum has let the client in. Servers are `host:port`, `mqtt://…` or `mqtts://…`, and are
- * tried in their order. Each address of a name is a server; those are tried in random order.
+ * Resolves once a node with a quorum has let the client in. Servers are `host:port`, or URLs with `mqtt`, `mqtts`, `ws` or
+ * `wss`; a browser has only the last two. They are tried in their order. In Node.js, each address of a name is a server; those
+ * are tried in random order.
  */
 export function connect(servers: string | readonly string[], options?: ConnectOptions): Promise<Client>
 
@@ -22,7 +23,7 @@ export interface ConnectOptions extends WaitOptions {
   username?: string
   /** A function is asked before each connection. */
   password?: Payload | (() => Payload | Promise<Payload>)
-  /** Turns on TLS for all servers. `true` trusts the authorities of Node.js. */
+  /** Turns on TLS for all servers. `true` trusts the authorities of Node.js. A browser takes no settings. */
   tls?: boolean | TlsOptions
   /** Published whenever the connection ends without `close`, also in a failover. */
   will?: { topic: string, payload: Payload, retain?: boolean }
@@ -132,7 +133,7 @@ export interface RequestOptions extends ReplyOptions {
 
 export interface Message {
   readonly topic: string
-  /** A Buffer. */
+  /** In Node.js, a Buffer. */
   readonly payload: Uint8Array
   readonly text: string
   json<T = unknown>(): T
@@ -211,7 +212,7 @@ export interface Claim extends Writer {
   readonly name: string
   /** Rises with each holder, and when the claim is resumed. */
   readonly token: number
-  /** False also while the client reconnects. It turns false even while your code blocks the event loop. */
+  /** False also while the client reconnects. It turns false even while your code blocks the event loop, or a tab sleeps. */
   readonly held: boolean
   /** Aborts when the claim is lost or released. */
   readonly signal: AbortSignal
