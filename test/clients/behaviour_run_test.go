@@ -25,7 +25,11 @@ func newRun(t *testing.T, st *stage, name string, me, peer *driver) *run {
 	r := &run{t: t, stage: st, name: name, gate: newGate(t, st.addr), me: me}
 	r.gate.open.Store(true)
 	r.drivers = map[string]*driver{"me": me, "peer": peer}
-	r.names = []string{"~", name, "{gate}", st.scheme + r.gate.addr, "{websocket}", "ws://" + st.node.WebSockets + "/mqtt"}
+	r.names = []string{
+		"~", name,
+		"{gate}", st.scheme + r.gate.addr,
+		"{websocket}", "ws://" + st.node.WebSockets + "/mqtt",
+	}
 	return r
 }
 

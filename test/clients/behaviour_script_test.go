@@ -151,6 +151,10 @@ func (s *scenario) needsPeer() bool {
 	return slices.ContainsFunc(s.steps, func(st step) bool { return st.handle == "peer" })
 }
 
+func (s *scenario) startsProcesses() bool {
+	return slices.ContainsFunc(s.steps, func(st step) bool { return st.call == "start" || st.call == "supervise" })
+}
+
 // values are the arguments or the result of a call. JSON has them in base64, since they may be binary.
 type values struct {
 	Words  [][]byte          `json:"words"`

@@ -45,19 +45,20 @@ func TestBehaviour(t *testing.T) {
 
 // TestBehaviourOverWebSockets runs JavaScript's scenarios in Chromium, and in Node.js with ws://.
 //
-// Without FOXMQ_LONG, Node.js runs a part of them, which FOXMQ_SEED chooses.
+// Without FOXMQ_LONG, FOXMQ_SEED chooses a part of those for Node.js, and of those that open more tabs.
 func TestBehaviourOverWebSockets(t *testing.T) {
 	t.Parallel()
 	needBrowser(t)
 	scenarios := readScenarios(t, scenarioFile)
 	v := versions{today, today}
 
-	play := func(t *testing.T, p packages, all bool) {
+	isPicked := func(s *scenario) bool { return os.Getenv("FOXMQ_LONG") != "" || isDrawn(s, "javascript", v) }
+	play := func(t *testing.T, p packages, isDue func(*scenario) bool) {
 		st := newStage(t, v, p, len(scenarios))
 		st.scheme = "ws://"
 		st.addr = st.node.WebSockets
 		for i, s := range scenarios {
-			if slices.Contains(s.languages, "javascript") && (all || isDrawn(s, "javascript", v)) {
+			if slices.Contains(s.languages, "javascript") && isDue(s) {
 				st.play(i, s, "javascript", "javascript")
 			}
 		}
@@ -68,9 +69,9 @@ func TestBehaviourOverWebSockets(t *testing.T) {
 		b := startBrowser(t)
 		p := loadPackages(t, today)
 		p.openPage = func(t *testing.T) *tab { return b.open(t, site) }
-		play(t, p, true)
+		play(t, p, func(s *scenario) bool { return !s.startsProcesses() || isPicked(s) })
 	})
-	t.Run("node", func(t *testing.T) { play(t, loadPackages(t, today), os.Getenv("FOXMQ_LONG") != "") })
+	t.Run("node", func(t *testing.T) { play(t, loadPackages(t, today), isPicked) })
 }
 
 // TestBehaviourOfReleases runs the scenarios with each release's packages on today's node, and the

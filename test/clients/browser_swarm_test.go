@@ -74,7 +74,8 @@ const observer = `
 	setInterval(look, 10)
 	document.addEventListener('resume', () => { window.woken = { held: look(), claim: swarm.claim } })
 	window.look = look
-	window.list = (id) => [...document.querySelectorAll('#' + id + ' li')].map((item) => item.textContent).sort()`
+	window.element = (id) => document.getElementById(id)
+	window.list = (id) => [...element(id).children].map((item) => item.textContent).sort()`
 
 func newPageSwarm(t *testing.T, names ...string) *pageSwarm {
 	config := withUsers(t, root+"/examples/permissions.toml", names...)
@@ -87,18 +88,22 @@ func newPageSwarm(t *testing.T, names ...string) *pageSwarm {
 	bundle(shell{t: t, dir: root}, "examples/browser/swarm.js", folder)
 	site := serve(t, folder)
 
-	certificates := container.Map(s.cluster.Nodes, func(n *cluster.Node) *x509.Certificate { return certificateOf(t, n) })
+	var certificates []*x509.Certificate
+	for _, node := range s.cluster.Nodes {
+		certificates = append(certificates, certificateOf(t, node))
+	}
 	b := startBrowser(t, trusting(certificates...))
+
 	for i, name := range names {
 		// Each page begins with another node, so that the others see the leader's node fail.
 		servers := slices.Concat(s.servers()[i:], s.servers()[:i])
 
 		p := b.open(t, site)
 		p.run(observer)
-		p.run(`for (const [id, value] of Object.entries(%s)) document.getElementById(id).value = value
+		p.run(`for (const [id, value] of Object.entries(%s)) element(id).value = value
 			document.querySelector('#join button').click()`,
 			map[string]string{"servers": strings.Join(servers, ","), "name": name, "password": password})
-		p.await("document.getElementById('live').hidden", "false")
+		p.await("element('live').hidden", "false")
 		s.tabs[name] = p
 	}
 	return s
@@ -134,7 +139,7 @@ func (s *pageSwarm) nodeOf(name string) (node int) {
 func (s *pageSwarm) postTasks() {
 	const clicks = 5
 	for _, p := range s.tabs {
-		p.run("for (let i = 0; i < %s; i++) document.getElementById('post').click()", clicks)
+		p.run("for (let i = 0; i < %s; i++) element('post').click()", clicks)
 		s.posted += clicks
 	}
 }
@@ -188,7 +193,7 @@ func (s *pageSwarm) expectAgreement() {
 func (s *pageSwarm) agreeOnLeader() bool {
 	leader := s.leader()
 	for name, p := range s.tabs {
-		shown := p.run("return [document.getElementById('leader').textContent, !document.getElementById('leading').hidden]")
+		shown := p.run("return [element('leader').textContent, !element('leading').hidden]")
 		if shown != fmt.Sprintf("%s,%t", leader, name == leader) {
 			return false
 		}

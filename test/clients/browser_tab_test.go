@@ -157,7 +157,8 @@ func (p *tab) await(expression, want string) {
 		got = p.run("return " + expression)
 		return got == want
 	}) {
-		p.t.Fatalf("%s is %q, want %q; the page says:\n%s", expression, got, want, p.run("return document.body.innerText"))
+		text := p.run("return document.body.innerText")
+		p.t.Fatalf("%s is %q, want %q; the page says:\n%s", expression, got, want, text)
 	}
 }
 

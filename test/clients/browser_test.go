@@ -26,7 +26,8 @@ func TestBrowser(t *testing.T) {
 	secureSite := httptest.NewTLSServer(http.FileServerFS(os.DirFS(folder)))
 	t.Cleanup(secureSite.Close)
 
-	node := cluster.New(t, cluster.Config{Nodes: 1, Doors: true, Flags: []string{"--websockets-origins", site}}).Nodes[0]
+	config := cluster.Config{Nodes: 1, Doors: true, Flags: []string{"--websockets-origins", site}}
+	node := cluster.New(t, config).Nodes[0]
 	server := "ws://" + node.WebSockets
 
 	// A hidden page is throttled as in a user's browser, but after a second instead of minutes.
@@ -54,10 +55,16 @@ func TestBrowser(t *testing.T) {
 	t.Run("a machine that sleeps", func(t *testing.T) { testSleep(b.open(t, site), server) })
 	t.Run("back-pressure", func(t *testing.T) { testBackPressure(b.open(t, site), server) })
 	t.Run("a handler that stops its worker", func(t *testing.T) { testStopInHandler(b.open(t, site), server) })
-	t.Run("a hidden page", func(t *testing.T) { testHidden(b.open(t, site), server) })
+	t.Run("a hidden page", func(t *testing.T) {
+		if os.Getenv("FOXMQ_LONG") == "" {
+			t.Skip("it waits for 20 s; set FOXMQ_LONG")
+		}
+		testHidden(b.open(t, site), server)
+	})
 }
 
-// testSleep lets only the wall clock go on, as some systems do while they sleep.
+// testSleep sets the wall clock back, which is harmless. Then it lets only that clock go on, as some
+// systems do while they sleep.
 func testSleep(p *tab, server string) {
 	p.run(`
 		const client = await connect(%s, { keepAlive: 60000 })
@@ -96,10 +103,6 @@ func testStopInHandler(p *tab, server string) {
 
 // testHidden waits until a chain of timers has stood still for longer than a connection could.
 func testHidden(p *tab, server string) {
-	if os.Getenv("FOXMQ_LONG") == "" {
-		p.t.Skip("it waits for 20 s; set FOXMQ_LONG")
-	}
-
 	p.run(`
 		window.changes = 0
 		window.claim = await (await connect(%s, { onStatus: () => changes++ })).claim('hidden')

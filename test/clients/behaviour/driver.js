@@ -10,9 +10,17 @@ const result = (words, fields = {}) => ({ words, fields })
 
 const textOf = (bytes) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
 const bytesOf = (value) => typeof value === 'string' ? new TextEncoder().encode(value) : value
-const latin1Of = (bytes) => Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')
 const toBase64 = (value) => btoa(latin1Of(bytesOf(value ?? '')))
-const fromBase64 = (text) => new Uint8Array(atob(text).split('').map((character) => character.charCodeAt(0)))
+
+/** The bytes become the lower halves of UTF-16, which is quick for megabytes. */
+function latin1Of (bytes) {
+  return new TextDecoder('utf-16le').decode(new Uint16Array(bytes))
+}
+
+function fromBase64 (text) {
+  const latin1 = atob(text)
+  return new Uint8Array(latin1.length).map((_, i) => latin1.charCodeAt(i))
+}
 
 /** One call. Each method returns a new handle, a result, or nothing. */
 class Step {
