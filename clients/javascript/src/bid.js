@@ -1,7 +1,7 @@
 // A won bid that ends with its connection. Each new connection bids again, and may find that another client has won.
-const { randomUUID } = require('node:crypto')
 const check = require('./check')
 const { hasCode, wrap } = require('./errors')
+const { randomId } = require('./platform')
 const { Deferred, ignore } = require('./waiting')
 
 /**
@@ -25,7 +25,7 @@ class Bid {
     this.topic = topic
     this.payload = payload
     /** Tells this bid's wins from those of others. */
-    this.id = randomUUID()
+    this.id = randomId()
 
     /** @type {Connection | undefined} */
     this.firstSentOn = undefined
