@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/broker/expiry"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/capacity"
@@ -33,7 +34,8 @@ type Options struct {
 
 	// SourcesFile is a TOML file that configures external user sources (docs/users.md). They are
 	// consulted after Hooks and users.toml. The file need not exist, and is read again when it
-	// changes. The same holds for its table [limits]. Load and foxmq run use foxmq.toml in Dir.
+	// changes. The same holds for its table [limits] and its key message-expiry. Load and foxmq run use
+	// foxmq.toml in Dir.
 	SourcesFile string
 
 	// Hooks let the program decide who may connect and what may be published, and observe events.
@@ -202,6 +204,11 @@ type Options struct {
 	// Retain each birth message of Sparkplug B below $sparkplug/certificates/, as an aware broker
 	// does. Set this on all nodes.
 	Sparkplug bool `flag:"sparkplug" group:"Topics and history" help:"retain the birth messages of Sparkplug B below $sparkplug/certificates/"`
+
+	// Rules of the form FILTER=TIME or FILTER=never, separated by commas. A message without an expiry
+	// interval gets that of the last rule that matches its topic. In foxmq.toml, the rules may be an
+	// array, and are read again when the file changes. Set this on all nodes.
+	MessageExpiry string `flag:"message-expiry" group:"Topics and history" is:"filter=time" like:"sensors/#=1h,sensors/config/#=never" help:"expiry for messages that have none, such as sensors/#=1h,sensors/config/#=never; the last match decides"`
 
 	// Close a refused connection without telling the client why.
 	SilentConnectErrors bool `flag:"silent-connect-errors" group:"Access" help:"close a refused connection without saying why"`
@@ -414,6 +421,9 @@ func (o *Options) resolve() error {
 		return err
 	}
 	if _, err := capacity.ParseLimits(o.Limits); err != nil {
+		return err
+	}
+	if _, err := expiry.Parse(o.MessageExpiry); err != nil {
 		return err
 	}
 

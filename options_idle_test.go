@@ -119,7 +119,7 @@ var independent = strings.Fields(`linger max-memory max-disk backup-every backup
 
 // notPaths has the kinds of text, by the tag "is", that name no file.
 var notPaths = strings.Fields(`hex host:port token origins networks name what format when join-token name=value
-	time,size filters server`)
+	time,size filters filter=time server`)
 
 func TestEverySettingIsClassified(t *testing.T) {
 	var names, named []string

@@ -46,6 +46,7 @@ func (o *Options) parts() server.Config {
 		Dir:             o.Dir,
 		SourcesFile:     o.SourcesFile,
 		Limits:          o.Limits,
+		MessageExpiry:   o.MessageExpiry,
 		Topics:          o.topicSettings(),
 		ClusterAddr:     o.ClusterAddr,
 		ServerReference: o.ServerReference,

@@ -114,7 +114,11 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		}
 	}
 	for what, s := range map[string]source{"the environment": env, "the file": file} {
-		if got, _ := load(t, s); !reflect.DeepEqual(got, want) {
+		got, _ := load(t, s)
+		if s.file != "" {
+			got.MessageExpiry = want.MessageExpiry // the node reads that line itself, to follow its changes
+		}
+		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got\n%+v\nand from the flags\n%+v", what, got, want)
 		}
 	}

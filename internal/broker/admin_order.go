@@ -81,13 +81,21 @@ func (call *adminCall) finish(r *effect.Result) {
 	call.Done(r.Outcome)
 }
 
-// markImport sets the expected time of an Import. That is done just before its submission, since
-// earlier commands may have waited for room.
+// markImport applies message-expiry to a bridge's incoming message, and sets the expected time of an
+// Import. That is done just before its submission, since earlier commands may have waited for room.
 func (b *Broker) markImport(cmd command.Command) {
 	switch cmd := cmd.(type) {
 	case *command.Before:
 		b.markImport(cmd.Command)
+	case *command.Resend:
+		b.giveExpiry(&cmd.Message)
 	case *command.Import:
+		if !cmd.Message.HasExpiry {
+			b.giveExpiry(&cmd.Message)
+			if cmd.Message.HasExpiry {
+				cmd.Arrived = b.Arrival(0)
+			}
+		}
 		cmd.Expected = b.expected(cmd.Arrived)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/expiry"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/listener/repeats"
@@ -88,6 +89,8 @@ type Fixed struct {
 	// Hooks are functions that may accept or refuse clients, messages and subscriptions, and
 	// observe them.
 	Hooks Hooks
+	// Expiry gives an expiry interval to messages that have none. It may be nil.
+	Expiry *expiry.Setting
 	// Admit is called for each publish after the hooks. If it returns false, the publish is
 	// acknowledged with the returned code and is not submitted to the stream. If Admit is nil, all
 	// publishes are submitted.

@@ -276,6 +276,7 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		return err
 	}
 
+	c.giveExpiry(m)
 	m.Detach() // from the CONNECT, which may be far longer, and is no longer counted after the login
 	h.noteFinalWill(m)
 	h.command.Will = m

@@ -24,7 +24,7 @@
 //	                reasons of refusals, and changes of the rules
 //	receive         the reader's loop, and acknowledgements from the client
 //	publish         PUBLISH on its way into the stream, permissions and hooks for its instructions,
-//	                pauses, delivery during a stall, and the result that the publisher gets
+//	                pauses, message-expiry, delivery during a stall, and the publisher's result
 //	notice          messages from the cluster to one connection
 //	claim           claims on names; a node that is cut off disconnects their holders
 //	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one
@@ -58,6 +58,7 @@
 //	rights       what a user may do with a client ID
 //	wills        reviews of the wills in the replicated state when rules change
 //	instruction  the parser of conditions, timers, owned values and atomic publishes
+//	expiry       the rules of the setting message-expiry
 //	quota        users' shares and rates
 //	throttle     processor time for history readers
 //	hookcall     slow and stuck hooks

@@ -52,6 +52,7 @@ func (b *Broker) PublishAs(ctx context.Context, clientID string, m command.Messa
 		return Ordered{}, &mqtt.Error{Code: code}
 	}
 
+	b.giveExpiry(&m)
 	cmd := &command.Publish{Connection: c.number, Message: m}
 	b.markBirth(cmd)
 	b.markArrival(cmd)

@@ -20,6 +20,7 @@ import (
 // argument from is the bridge's client id.
 func (b *Broker) PassOn(from string, m command.Message) {
 	m.Properties = slices.Concat(withoutUnordered(m.Properties), unorderedProperty)
+	b.giveExpiry(&m)
 
 	_ = b.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
 		d := &b.dispatcher

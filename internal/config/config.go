@@ -64,6 +64,17 @@ func TakeLimits(settings map[string]any) map[string]any {
 	return table
 }
 
+// ExpiryKey is the setting whose value in SettingsFile is reloaded. This package skips it there;
+// broker/expiry reads it.
+const ExpiryKey = "message-expiry"
+
+// DropReloaded removes from a decoded SettingsFile all that a node reloads without a restart.
+func DropReloaded(settings map[string]any) {
+	delete(settings, SourcesKey)
+	delete(settings, ExpiryKey)
+	TakeLimits(settings)
+}
+
 // Off is stored in place of the number, size or time 0 in a field whose default is not 0, because a
 // zero field selects the default.
 const Off = -1

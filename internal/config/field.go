@@ -59,7 +59,7 @@ func (f *field) parse(s string) (any, error) {
 		return parseNumber(s, f.bound("from", ParseSize), f.bound("to", ParseSize))
 	}
 	if choices := f.tag.Get("of"); choices != "" {
-		return parseChoice(s, splitList(choices))
+		return parseChoice(s, SplitList(choices))
 	}
 	parse, known := kinds[f.Type()]
 	if word, ok := f.tag.Lookup("or"); !known || ok && s == word {

@@ -154,6 +154,7 @@ var guesses = []guess{
 	{"message_size_limit max_message_size max_msg_size", "did you mean {max-payload-size}?"},
 	{"memory memory_limit", "did you mean {max-memory}?"},
 	{"persistent_client_expiration session_expiry* session_timeout", "did you mean {max-session-expiry}?"},
+	{"ttl message_ttl message_expiry_interval", "did you mean {message-expiry}?"},
 	{"keepalive", "did you mean {max-keep-alive}?"},
 	{"max_topic_alias_broker", "did you mean {max-topic-aliases}?"},
 	{"rate_limit*", "did you mean {max-publish-rate}?"},

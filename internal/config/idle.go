@@ -99,7 +99,7 @@ func (n Node) whyIdle(f *field, all []*field) (cause idleCause, isIdle bool) {
 	anyOn := func(names ...string) bool {
 		return slices.ContainsFunc(all, func(f *field) bool { return slices.Contains(names, f.name()) && f.isOn() })
 	}
-	needs := splitList(f.tag.Get("needs"))
+	needs := SplitList(f.tag.Get("needs"))
 	unless := f.tag.Get("unless")
 	ignored := n.Follower && f.isForMembers()
 

@@ -65,7 +65,7 @@ func parseReference(s string) (any, error) {
 func listOf[T any](parse func(string) (T, error)) func(string) (any, error) {
 	return func(s string) (any, error) {
 		var all []T
-		for _, part := range splitList(s) {
+		for _, part := range SplitList(s) {
 			element, err := parse(part)
 			if err != nil {
 				return nil, err
@@ -103,7 +103,7 @@ func ParseRetention(s string) (age time.Duration, size int64, err error) {
 	if s == "0" || s == "off" {
 		return 0, 0, nil
 	}
-	for _, part := range splitList(s) {
+	for _, part := range SplitList(s) {
 		var ok bool
 		switch unit := part[len(part)-1:]; {
 		case strings.ContainsAny(unit, "BbiIKkMGgTt") && size == 0: // a lone m means minutes
@@ -125,7 +125,7 @@ func ParseRetention(s string) (age time.Duration, size int64, err error) {
 // PortableRetention respells a valid retention limit so that every release reads it. That may round
 // its size up.
 func PortableRetention(s string) string {
-	parts := splitList(s)
+	parts := SplitList(s)
 	for i, part := range parts {
 		if _, size, _ := ParseRetention(part); size > 0 {
 			const most = 1 << 60 // earlier releases read at most 31 bits before the unit

@@ -95,8 +95,7 @@ func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 		return onSyntax(err, data, names(flags))
 	}
 	lines := tomlfile.Lines(data)
-	delete(settings, SourcesKey)
-	TakeLimits(settings)
+	DropReloaded(settings)
 	listeners := takeListeners(settings)
 
 	var errs []error

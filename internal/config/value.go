@@ -69,8 +69,8 @@ func formatDuration(d time.Duration) string {
 	return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + "s"
 }
 
-// splitList splits a text at its commas, and drops blanks and empty parts.
-func splitList(s string) []string {
+// SplitList splits a text at its commas, and drops blanks and empty parts.
+func SplitList(s string) []string {
 	var all []string
 	for part := range strings.SplitSeq(s, ",") {
 		part = strings.TrimSpace(part)

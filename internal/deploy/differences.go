@@ -30,13 +30,11 @@ func differing[M ~map[string]V, V any](a, b M) []string {
 	return slices.Sorted(maps.Keys(both))
 }
 
-// changedSettings returns the settings that differ, without the tables that a node reloads.
+// changedSettings returns the settings that differ, without those that a node reloads.
 func changedSettings(before, after []byte) []string {
 	a, b := entriesOf(before), entriesOf(after)
-	for _, settings := range []map[string]any{a, b} {
-		delete(settings, config.SourcesKey)
-		config.TakeLimits(settings)
-	}
+	config.DropReloaded(a)
+	config.DropReloaded(b)
 	return differing(a, b)
 }
 

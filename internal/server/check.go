@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/builtin"
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/broker/expiry"
 	"github.com/foxmq/foxmq/internal/cluster/booklist"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -48,8 +49,9 @@ func Check(ctx context.Context, c Config) error {
 	asked, limitsErr := capacity.LoadLimits(c.Limits, c.SourcesFile, i.log)
 	c.Settings.Check(c.facts(ctx, i.id, asked))
 
+	_, expiryErr := expiry.Load(c.MessageExpiry, c.SourcesFile, i.log)
 	_, tokenErr := c.adminToken()
-	return errors.Join(dirErr, sourcesErr, limitsErr, tokenErr, i.checkCertificates(), c.checkAddresses())
+	return errors.Join(dirErr, sourcesErr, limitsErr, expiryErr, tokenErr, i.checkCertificates(), c.checkAddresses())
 }
 
 // checkCertificates reads the listeners' certificates, of which the node's may be for its own key.

@@ -50,6 +50,7 @@ type Config struct {
 	Dir             string
 	SourcesFile     string
 	Limits          string
+	MessageExpiry   string
 	Topics          topic.Settings
 	ClusterAddr     string
 	ServerReference string

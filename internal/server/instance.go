@@ -278,6 +278,7 @@ func (i *Instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { return i.tracer.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.updateAddresses) })
 	group.Go(func() error { i.server.asked.Run(core, i.node); return nil })
+	group.Go(func() error { i.server.expiry.Run(core, i.digests.Renew); return nil })
 	group.Go(func() error { i.voter.Run(core); return nil })
 	group.Go(func() error { i.othersKeys.Run(core); return nil })
 	group.Go(func() error { i.mesh.Run(core); return nil })
@@ -343,6 +344,7 @@ func (i *Instance) reload() {
 	i.users.Reload(i.running)
 	i.sources.Reload(i.running)
 	i.server.asked.Reload(i.running)
+	i.server.expiry.Reload(i.running)
 	i.voter.Reload(i.running)
 	i.id.Reload(i.running)
 	if i.admin != nil {

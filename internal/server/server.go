@@ -13,6 +13,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/admin/web"
+	"github.com/foxmq/foxmq/internal/broker/expiry"
 	"github.com/foxmq/foxmq/internal/client/embedding"
 	"github.com/foxmq/foxmq/internal/cluster/access"
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -33,6 +34,7 @@ type Server struct {
 	sources   *sources.Sources
 	losses    savedLosses
 	asked     *capacity.Limits // the limits of the cluster that this node asks for
+	expiry    *expiry.Setting
 	createdAt time.Time
 
 	// These fields are kept when the node restarts within the process (a new instance), so that
@@ -54,7 +56,8 @@ type Server struct {
 	finished bool          // Run has returned; guarded by mu
 }
 
-// New reads the file with the user sources and the limits. It opens no connection and no listener.
+// New reads the file with the user sources, the limits and message-expiry. It opens no connection and
+// no listener.
 func New(c Config) (*Server, error) {
 	s := &Server{
 		config:    c,
@@ -66,6 +69,11 @@ func New(c Config) (*Server, error) {
 
 	var err error
 	s.asked, err = capacity.LoadLimits(c.Limits, c.SourcesFile, s.log.Named("limits"))
+	if err != nil {
+		return nil, err
+	}
+
+	s.expiry, err = expiry.Load(c.MessageExpiry, c.SourcesFile, s.log.Named("expiry"))
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// accessContent returns the settings and files by which this node keeps clients out.
+// accessContent returns the settings and files by which this node keeps clients out. It adds
+// message-expiry, since this is the only configuration that nodes compare.
 func (i *Instance) accessContent() access.Content {
 	c := i.config
 	certificates := access.Switches(
@@ -28,6 +29,7 @@ func (i *Instance) accessContent() access.Content {
 		access.UserNames:           []byte(strings.Join(files.Users, "\n")),
 		access.SourceKinds:         []byte(strings.Join(i.sources.Kinds(), "\n")),
 		access.MosquittoFiles:      i.sources.MosquittoRights(),
+		access.MessageExpiry:       i.server.expiry.Rules().Canonical(),
 	}
 
 	if trust, known := i.listeners.ClientTrust(); known {

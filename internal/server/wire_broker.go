@@ -48,6 +48,7 @@ func (i *Instance) brokerConfig() broker.Config {
 	c.NamesUsers = func() bool { return i.node.Node().Level() >= level.UserNames }
 	c.Alone = func() bool { return !i.gossip.HasPeers() }
 
+	c.Expiry = i.server.expiry
 	c.Logins = i.logins
 	c.Watch = i.guard
 	c.Repeats = &i.repeats

@@ -12,7 +12,7 @@ import (
 func (i *Instance) configured() admin.Configured {
 	// The readings come first: a part records one only after it has put the content in force.
 	readings := slices.Concat(i.users.Readings(), i.sources.Readings(), i.server.asked.Readings(),
-		i.listeners.Readings(), i.voter.Readings(), i.tokens.Readings())
+		i.server.expiry.Readings(), i.listeners.Readings(), i.voter.Readings(), i.tokens.Readings())
 	for _, refused := range i.bridges.RefusedFiles() {
 		r := files.Look(refused.File)
 		r.Refusal = refused.Cause

@@ -18,7 +18,7 @@ import (
 func (i *Instance) configuration() status.Configuration {
 	c := status.Configuration{
 		Refusals: slices.Concat(i.users.Refusals(), i.sources.Refusals(), i.server.asked.Refusals(),
-			i.listeners.Refusals(), i.id.Refusals(), i.bridges.RefusedFiles()),
+			i.server.expiry.Refusals(), i.listeners.Refusals(), i.id.Refusals(), i.bridges.RefusedFiles()),
 		Unapplied:      i.sources.Unapplied(),
 		Differences:    i.accessExchange.Differences(),
 		HiddenUsers:    i.clusterUsers.Hidden(),

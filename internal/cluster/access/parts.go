@@ -32,6 +32,7 @@ const (
 	PasswordHashes
 	MosquittoFiles
 	UnlistedNames
+	MessageExpiry
 
 	partCount
 )
@@ -54,6 +55,7 @@ var parts = [partCount]struct {
 	PasswordHashes:         {name: "password hashes", onlyWarns: true},
 	MosquittoFiles:         {name: "Mosquitto users or ACL", onlyWarns: true},
 	UnlistedNames:          {name: "unlisted-names", onlyForbids: true},
+	MessageExpiry:          {name: "message-expiry", onlyWarns: true},
 }
 
 func (p Part) String() string { return parts[p].name }

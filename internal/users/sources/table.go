@@ -120,8 +120,7 @@ func split(file string, data []byte) (all []*table, others map[string]any, err e
 	if err := tomlfile.Decode(file, data, &others); err != nil {
 		return nil, nil, err
 	}
-	delete(others, config.SourcesKey)
-	config.TakeLimits(others) // they need no restart either
+	config.DropReloaded(others)
 
 	lines := bytes.SplitAfter(data, []byte{'\n'})
 	copied := 0 // how many lines the data of the current table has so far
