@@ -27,7 +27,8 @@ func TestUsageErrorsNameOneCause(t *testing.T) {
 		{"pub a hello world" + server, "too many arguments"},
 		{"reply a hello world" + server, "too many arguments"},
 		{"reply a hello --command cat" + server, "either TEXT or --command"},
-		{"retained delete r/#", "is a filter"},
+		{"retained delete r/#/a", "want a topic filter"},
+		{"retained delete r --older-than=", "--older-than: want a time from 1s"},
 		{"user add --names-file=", "--names-file: want a file"},
 		{"user permit --cluster alice publish", "want a topic after publish"},
 	} {

@@ -119,7 +119,7 @@ var examples = map[string][]string{
 	"claims":          {"foxmq claims", "foxmq claims --release leader"},
 	"timers":          {"foxmq timers"},
 	"retained list":   {"foxmq retained list 'config/#'"},
-	"retained delete": {"foxmq retained delete config/pump-7"},
+	"retained delete": {"foxmq retained delete config/pump-7", "foxmq retained delete 'sensors/#' --older-than 30d"},
 	"history show":    {"foxmq history show"},
 	"history erase":   {"foxmq history erase 4711"},
 

@@ -65,6 +65,7 @@ var securedRows = []securedRow{
 	{line: "claims"},
 	{line: "timers"},
 	{line: "retained list #"},
+	{line: "retained delete # --dry-run"},
 	{line: "retained delete a"},
 	{line: "history show"},
 	{line: "history erase $INDEX"},

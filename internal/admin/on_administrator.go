@@ -66,7 +66,7 @@ func (s *Server) checkAdministrator() error {
 // servedAsClient lists the routes that connect to the node as an MQTT client.
 var servedAsClient = []string{
 	"POST /v1/publish", "POST /v1/publish/bulk", "POST /v1/publish/atomic",
-	"DELETE /v1/retained/{topic...}", "GET /v1/messages",
+	"DELETE /v1/retained/{topic...}", "POST /v1/retained/delete", "GET /v1/messages",
 }
 
 // checkAdmits returns an error if a route needs a client, and the node lacks rules or a name. The

@@ -21,7 +21,7 @@ var servedByFollowers = []string{
 
 	// It publishes and subscribes.
 	"POST /v1/publish", "POST /v1/publish/bulk", "POST /v1/publish/atomic",
-	"DELETE /v1/retained/{topic...}", "GET /v1/messages",
+	"DELETE /v1/retained/{topic...}", "POST /v1/retained/delete", "GET /v1/messages",
 
 	// It reads the replicated state.
 	"GET /v1/retained", "GET /v1/retained/{topic...}", "GET /v1/topics", "GET /v1/stream/{place}/copies",

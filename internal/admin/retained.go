@@ -29,11 +29,20 @@ func (s *Server) retainedRoutes() []route {
 			"A retained message with its whole payload", s.readRetained),
 		operation("DELETE /v1/retained/{topic...}", tokens.Administrator,
 			"Delete a retained message by publishing an empty one, which subscribers get", ordered(s.deleteRetained)),
+		operation("POST /v1/retained/delete", tokens.Administrator,
+			"Delete up to 10,000 retained messages, each only if it still has its version", ordered(s.deleteVersions)),
 		operation("GET /v1/topics", tokens.Viewer, "One level of the tree of retained topics", s.listTopics),
 	)
 }
 
 func (s *Server) listRetained(ctx context.Context, q *inspect.RetainedQuery) (inspect.Scroll[inspect.Message], error) {
+	// The state's time stands still while the cluster is idle, and this node's clock may be wrong.
+	if q.OlderThan != nil {
+		if err := catchUp(ctx); err != nil {
+			return inspect.Scroll[inspect.Message]{}, err
+		}
+	}
+
 	q.Visible = seesPayloads(ctx)
 	return s.cfg.Cluster.Retained(ctx, q)
 }

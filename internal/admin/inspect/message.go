@@ -28,6 +28,7 @@ type Message struct {
 	FromUser   string     `json:"from_username,omitzero" jsonschema:"that client's user, if it is known"`
 	Version    string     `json:"version,omitzero" jsonschema:"the version of a retained message, for use in conditions"`
 	ExpiresAt  time.Time  `json:"expires_at,omitzero" jsonschema:"when a retained message expires"`
+	Age        int64      `json:"age,omitzero" jsonschema:"seconds; only with older_than"`
 	Until      string     `json:"until,omitzero" jsonschema:"what an owned value ends with: connection, session or time"`
 }
 

@@ -60,6 +60,7 @@ func scrolled(m *replica.Machine, cursor string) ScrollMeta {
 type RetainedQuery struct {
 	Filter     string `query:"filter" default:"#" jsonschema:"a topic filter; as in MQTT, # does not match topics that begin with $"`
 	UnsafeText bool   `query:"unsafe_text" jsonschema:"only messages with a control character or non-character in their topic or properties"`
+	OlderThan  *int64 `query:"older_than" to:"3153600000" jsonschema:"only messages of at least this many seconds, by consensus time; needs a quorum"`
 	Scrolling
 	Payloads
 }
@@ -79,10 +80,12 @@ func (q *RetainedQuery) Check() error {
 func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Message], error) {
 	var found []replica.Retained
 	var cursor string
+	var now int64
 	bytes := 0
 	take := func(r replica.Retained) bool {
 		switch {
 		case c.expired(&r):
+		case q.OlderThan != nil && ageOf(&r, now) < *q.OlderThan:
 		case q.UnsafeText && mqtt.SafeMessage(r.Message.Topic, r.Message.Properties):
 		case len(found) == q.Limit || bytes > c.pageBytes():
 			cursor = found[len(found)-1].Message.Topic
@@ -94,6 +97,7 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 	}
 	var page Scroll[Message]
 	err := c.walk(ctx, func(m *replica.Machine, goOn func() bool) {
+		now = m.Time()
 		for after, more := q.Cursor, true; more && cursor == ""; {
 			after, more = m.SomeRetained(q.Filter, after, new(16), take)
 			if !goOn() {
@@ -102,8 +106,20 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 		}
 		page.Meta = scrolled(m, cursor)
 	}, nil)
-	page.Data = container.Map(found, func(r replica.Retained) Message { return c.showRetained(&r, q.Payloads) })
+
+	page.Data = container.Map(found, func(r replica.Retained) Message {
+		shown := c.showRetained(&r, q.Payloads)
+		if q.OlderThan != nil {
+			shown.Age = ageOf(&r, now)
+		}
+		return shown
+	})
 	return page, err
+}
+
+// ageOf returns the whole seconds from a message's publication to a steady time.
+func ageOf(r *replica.Retained, now int64) int64 {
+	return max(0, now-(r.Time+r.Gaps)) / int64(time.Second)
 }
 
 // rowBytes returns how much a retained message counts towards maxPageBytes.
