@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	mqttclient "github.com/foxmq/foxmq/internal/client"
@@ -26,7 +26,9 @@ type Bid struct {
 	message Message // its CorrelationData tells this bid's wins from those of others
 	ctx     context.Context
 	end     context.CancelCauseFunc
-	sent    atomic.Bool
+
+	sending sync.Mutex // held while a bid is handed to the publisher
+	sent    bool       // guarded by sending
 
 	// Only keep uses these.
 	version       Place           // of the latest win
@@ -74,7 +76,7 @@ func (b *Bid) Context() context.Context { return b.ctx }
 // Release deletes the bid, unless it was replaced. That needs the permission to publish on its
 // topic. If ctx ends first, the deletion goes on in the background.
 func (b *Bid) Release(ctx context.Context) error {
-	b.end(ErrClosed)
+	b.withdraw(ErrClosed)
 	if !pace.Await(ctx, b.done) {
 		return b.client.failed("release", b.topic, ctx.Err())
 	}
@@ -83,6 +85,13 @@ func (b *Bid) Release(ctx context.Context) error {
 
 // awaitWin bids in the background, so that a win is also released if its caller has left.
 func (b *Bid) awaitWin(ctx context.Context) error {
+	// A bid whose caller has left may still win for a moment, and this one must not lose to it.
+	if earlier, ok := b.client.ending.Load(b.topic); ok {
+		pace.Await(ctx, earlier.(*Bid).done)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	go b.keep()
 
 	select {
@@ -93,10 +102,27 @@ func (b *Bid) awaitWin(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 
-	if b.sent.Load() {
+	b.withdraw(ctx.Err())
+	b.sending.Lock()
+	defer b.sending.Unlock()
+	if b.sent {
 		return fmt.Errorf("%w: %w", ErrUncertain, ctx.Err())
 	}
 	return ctx.Err()
+}
+
+// withdraw ends a bid for which keep has been started.
+func (b *Bid) withdraw(cause error) {
+	b.end(cause)
+	if pace.Closed(b.done) {
+		return
+	}
+
+	b.client.ending.Store(b.topic, b)
+	go func() {
+		<-b.done
+		b.client.ending.CompareAndDelete(b.topic, b)
+	}()
 }
 
 // keep bids on each connection, and deletes the bid when it is released.
@@ -122,11 +148,13 @@ func (b *Bid) isHeld() bool { return b.connectionEnd != nil && !pace.Closed(b.co
 // place bids once. It returns nil after a win, and if another attempt may win. The message has no
 // Once, since the win of an earlier attempt has ended with its connection.
 func (b *Bid) place() error {
+	b.sending.Lock()
 	pending, err := b.client.send(b.ctx, b.message, (*mqttclient.Publisher).SendAnyOrder)
+	b.sent = b.sent || err == nil
+	b.sending.Unlock()
 	if err != nil {
 		return err
 	}
-	b.sent.Store(true)
 
 	// Release does not interrupt this, or a win could remain that nobody knows of.
 	version, err := pending.Wait(b.client.ctx)
@@ -137,7 +165,7 @@ func (b *Bid) place() error {
 
 	if errors.Is(err, ErrUncertain) {
 		b.mayHaveWon = true
-	} else if !errors.As(err, new(*ConflictError)) || b.hasRival() {
+	} else if err := b.confirmLoss(err); err != nil {
 		return err
 	}
 	pace.Sleep(b.ctx, lookAgainAfter)
@@ -153,13 +181,19 @@ func (b *Bid) noteWin(version Place, connectionEnd <-chan struct{}) {
 	b.mayHaveWon = true
 }
 
-// hasRival reports whether a conflict is with another bid. The cluster deletes an ended connection's
-// values one by one, so a bid can also lose to its own earlier win.
-func (b *Bid) hasRival() bool {
-	if !b.mayHaveWon {
-		return true
+// confirmLoss returns a bid's refusal, or nil if the bid has lost to its own earlier win. The
+// cluster deletes an ended connection's values one by one.
+func (b *Bid) confirmLoss(refusal error) error {
+	if !b.mayHaveWon || !errors.As(refusal, new(*ConflictError)) {
+		return refusal
 	}
 
 	winner, err := b.client.Get(b.ctx, b.topic)
-	return err != nil || winner.Payload != nil && !bytes.Equal(winner.CorrelationData, b.message.CorrelationData)
+	if err != nil {
+		return err
+	}
+	if winner.Payload == nil || bytes.Equal(winner.CorrelationData, b.message.CorrelationData) {
+		return nil
+	}
+	return refusal
 }

@@ -139,5 +139,6 @@ func TestAWinIsReleasedIfItsCallerHasLeft(t *testing.T) {
 	}
 
 	cut() // the bid is sent again, and wins again
-	expectChanges(t, w, "-a", "a=p", "-a")
+	c.mustWin(t, "a", "again")
+	expectChanges(t, w, "-a", "a=p", "-a", "a=again")
 }

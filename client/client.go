@@ -47,6 +47,7 @@ type Client struct {
 	errands  chan struct{} // holds an element for each call of Receipt or Forget that has a connection
 	claims   sync.Map      // the keys are the *Claim that are not passed on yet
 	owned    sync.Map      // the *Owned of each topic
+	ending   sync.Map      // by topic: the latest *Bid that has ended, until it is gone
 	turns    turns
 	jobs     jobLog
 	warnings warnings

@@ -18,12 +18,14 @@ class Bid {
    * @param {import('./writer').Parts} parts
    * @param {string} topic
    * @param {import('./outgoing').Outgoing['payload']} payload
+   * @param {Map<string, Promise<unknown>>} ending by topic: resolves when the client's ended bids are gone
    */
-  constructor (parts, topic, payload) {
+  constructor (parts, topic, payload, ending) {
     this.parts = parts
     this.link = parts.link
     this.topic = topic
     this.payload = payload
+    this.ending = ending
     /** Tells this bid's wins from those of others. */
     this.id = randomId()
 
@@ -58,6 +60,7 @@ class Bid {
    * @param {import('..').WaitOptions} options
    */
   async outcome (options) {
+    if (options.signal?.aborted) this.end(this.link.errorAtServer('aborted', 'the call was aborted'))
     try {
       await this.link.call(`bid on "${this.topic}"`, options, (call) => call.wait(this.won.promise))
       return true
@@ -77,11 +80,17 @@ class Bid {
 
   /** @param {FoxMQError} cause */
   end (cause) {
+    if (this.hasEnded) return
     this.hasEnded = true
     this.link.observers.delete(this)
     this.won.reject(cause)
     this.ended.resolve(cause)
     this.wake()
+
+    const gone = Promise.allSettled([this.ending.get(this.topic), this.deleted]).then(() => {
+      if (this.ending.get(this.topic) === gone) this.ending.delete(this.topic)
+    })
+    this.ending.set(this.topic, gone)
   }
 
   /** @param {import('..').WaitOptions} options */
@@ -95,6 +104,9 @@ class Bid {
 
   /** @param {Call} call */
   async keep (call) {
+    // A bid whose caller has left may still win for a moment, and this one must not lose to it.
+    await call.wait(this.ending.get(this.topic))
+
     while (!this.hasEnded) {
       if (this.link.connection && !this.isHeld) await this.place(call)
       else await call.wait(new Promise((resolve) => { this.wake = () => resolve(undefined) }))

@@ -58,6 +58,8 @@ class Client extends Writer {
 
     /** @type {Map<string, Owned>} */
     this.owned = new Map()
+    /** @type {Map<string, Promise<unknown>>} */
+    this.endingBids = new Map()
     /** @type {Set<Worker>} */
     this.workers = new Set()
     this.workerCount = 0
@@ -211,7 +213,7 @@ class Client extends Writer {
     if (value.length === 0) throw new TypeError('a bid must not be empty, because an empty value counts as absent')
     check.options(options)
 
-    const bid = new Bid(this.parts, check.topic(topic), value)
+    const bid = new Bid(this.parts, check.topic(topic), value, this.endingBids)
     return await bid.outcome(options) ? bid : undefined
   }
 

@@ -119,13 +119,16 @@ it('releases a win whose caller has left, and places no bid that was released in
   const { proxy, client } = await node.connectByProxy(t)
   const watch = await (await node.connect(t)).watch('bid/left')
 
+  await assert.rejects(client.ownFirst('bid/left', 'never', { signal: AbortSignal.abort() }), { code: 'aborted' })
+
   const leaving = new AbortController()
   const left = client.ownFirst('bid/left', 'left', { signal: leaving.signal })
+  while (client.parts.publisher.inFlight === 0) await undefined // no answer is read meanwhile
   leaving.abort()
   await assert.rejects(left, { code: 'unknown' })
-  assert.deepEqual(await changes(watch, 3), ['synced', 'left', 'delete'])
 
   const bid = await client.ownFirst('bid/left', 'released')
+  assert.deepEqual(await changes(watch, 3), ['synced', 'left', 'delete'])
   proxy.cut()
   await until(() => !client.server)
   await bid.release()

@@ -27,10 +27,17 @@ class Bids(Part):
         self.routes = routes
         self.outbox = outbox
         self.open: set[Bidder] = set()
+        self._running: dict[str, set[Bidder]] = {}  # by topic; also those that are withdrawn, but not gone yet
 
     async def place(self, topic: str, payload: bytes) -> Bidder | None:
         """Return the bidder if it has won."""
+        # A bid whose caller has left may still win for a moment, and this one must not lose to it.
+        if ending := [other.task for other in self._running.get(topic, ()) if other.lost.is_set()]:
+            await asyncio.wait(ending)
+
         bidder = Bidder(self, topic, payload)
+        self._running.setdefault(topic, set()).add(bidder)
+        bidder.task.add_done_callback(lambda _: self._forget(bidder))
         try:
             await bidder.won
         except Conflict:
@@ -45,6 +52,12 @@ class Bids(Part):
     def connected(self, connection: Connection) -> None:
         for bidder in self.open:
             bidder.wake.set()
+
+    def _forget(self, bidder: Bidder) -> None:
+        bidder.withdraw()
+        self._running[bidder.topic].remove(bidder)
+        if not self._running[bidder.topic]:
+            del self._running[bidder.topic]
 
 
 class Bidder:
@@ -64,8 +77,7 @@ class Bidder:
         self._won_on: Connection | None = None
 
         bids.open.add(self)
-        self._task = bids.loop.spawn(self._keep())
-        self._task.add_done_callback(lambda _: self.withdraw())
+        self.task = bids.loop.spawn(self._keep())
 
     def withdraw(self) -> None:
         self._bids.open.discard(self)
@@ -77,8 +89,8 @@ class Bidder:
 
         # The deletion goes on after a time-out. Without a connection, the cluster deletes the bid by itself.
         if connection := self._bids.link.connection:
-            await connection.await_release(self._task, self.topic)
-        if self._task.done() and (refusal := self._task.result()):
+            await connection.await_release(self.task, self.topic)
+        if self.task.done() and (refusal := self.task.result()):
             raise refusal
 
     @property

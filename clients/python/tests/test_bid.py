@@ -63,8 +63,10 @@ class Bid(Case):
 
         self.client._async._outbox.publish = answer_late
         self.assertRaises(foxmq.UnknownOutcome, self.client.own_first, self.a, "me", timeout=BRIEF)
+        self.assertRaises(foxmq.Timeout, self.client.own_first, self.a, "waits", timeout=BRIEF)
         answered.set()
-        self.expect(seen, (self.a, "me"), (self.a, ""))
+        self.assertTrue(self.client.own_first(self.a, "again"))
+        self.expect(seen, (self.a, "me"), (self.a, ""), (self.a, "again"))
 
     def test_it_waits_for_the_deletion_of_its_earlier_win(self):
         bid = self.client.own_first(self.a, "me")
