@@ -79,7 +79,7 @@ func (d *retainedDelete) run(cmd *cobra.Command, node *apiclient.Client, args []
 	if err := writeDoomed(cmd.OutOrStdout(), found); err != nil || d.dryRun || len(found) == 0 {
 		return err
 	}
-	if err := d.confirm(cmd, len(found)); err != nil {
+	if err := d.confirm(cmd); err != nil {
 		return err
 	}
 	return deleteListed(cmd, node, found)
@@ -140,14 +140,14 @@ func formatAge(seconds int64) string {
 	return fmt.Sprintf("%ds", seconds)
 }
 
-func (d *retainedDelete) confirm(cmd *cobra.Command, count int) error {
+func (d *retainedDelete) confirm(cmd *cobra.Command) error {
 	in, out := cmd.InOrStdin(), cmd.ErrOrStderr()
 	switch {
 	case d.yes:
 		return nil
 	case !output.CanAsk(in, out):
 		return hint.With(errors.New("not confirmed; nothing was deleted"), "add --yes to delete these messages")
-	case !output.Ask(in, out, fmt.Sprintf("This deletes %d retained messages for good. Go on?", count)):
+	case !output.Ask(in, out, "This deletes them for good. Go on?"):
 		return hint.With(errors.New("not confirmed; nothing was deleted"), "answer y, or give --yes")
 	}
 	return nil
@@ -181,7 +181,7 @@ func deleteListed(cmd *cobra.Command, node *apiclient.Client, found []apiclient.
 	case err != nil && hint.Of(err) == "" && done.Deleted > 0:
 		return hint.With(err, "run the command again to delete the rest")
 	case err == nil && done.Refused > 0:
-		return fmt.Errorf("%d messages were not deleted; the first is %s", done.Refused, done.Reason)
+		return fmt.Errorf("the node has refused to delete %d of them; the first is %s", done.Refused, done.Reason)
 	}
 	return err
 }
