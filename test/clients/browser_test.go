@@ -103,14 +103,15 @@ func testStopInHandler(p *tab, server string) {
 
 // testHidden waits until a chain of timers has stood still for longer than a connection could.
 func testHidden(p *tab, server string) {
-	p.run(`
-		window.changes = 0
-		window.claim = await (await connect(%s, { onStatus: () => changes++ })).claim('hidden')
-		window.tickedAt = Date.now()
-		setInterval(() => { tickedAt = Date.now() }, 100)`, server)
 	p.setState(page.SetWebLifecycleStateStateFrozen)
 	p.setState(page.SetWebLifecycleStateStateActive)
+	p.run(`
+		window.errors = []
+		const client = await connect(%s, { onStatus: ({ error }) => error && errors.push(error) })
+		window.claim = await client.claim('hidden')
+		window.tickedAt = Date.now()
+		setInterval(() => { tickedAt = Date.now() }, 100)`, server)
 
 	p.await("document.hidden && Date.now() - tickedAt > 20000", "true")
-	p.await("[claim.held, changes]", "true,1")
+	p.await("[claim.held, ...errors]", "true")
 }

@@ -45,5 +45,9 @@ check "$python" flake8 flake8 --max-line-length 140
 check "$(echo "$python" | grep -vE '^test/|/tests/|/testdata/' || true)" mypy mypy --strict --ignore-missing-imports --cache-dir /dev/null
 export NODE_PATH=/usr/share/nodejs # where Debian has eslint's modules; a Node.js from elsewhere does not look there
 check "$(newer '\.[cm]?js$')" eslint eslint --format unix --no-eslintrc --config test/guard/eslint.json
+# A browser runs all but four files of the JavaScript package.
+check "$(newer '^clients/javascript/src/.*\.js$' | grep -vE '/(network|platform|socket|thread)\.js$')" eslint \
+  eslint --format unix --no-eslintrc --config test/guard/eslint.json \
+  --rule '{"no-restricted-globals": [2, "Buffer", "process", "setImmediate"], "no-restricted-modules": [2, {"patterns": ["node:*"]}]}'
 check clients/javascript/tsconfig.json node-typescript tsc --project
 check examples/browser/tsconfig.json node-typescript tsc --project
