@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/page"
-
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
@@ -23,7 +21,7 @@ import (
 const markup = `<img src=x onerror="alert(1)">`
 
 // TestSwarmPage runs examples/browser in three tabs, with logins and wss. The leader's node is
-// killed, the next one freezes, and then the leader's tab does.
+// killed, the next one freezes, and then the leader's tab does, in two ways.
 func TestSwarmPage(t *testing.T) {
 	t.Parallel()
 	needBrowser(t)
@@ -47,7 +45,9 @@ func TestSwarmPage(t *testing.T) {
 	s.expectAgreement()
 	s.cluster.Resume(node)
 
-	s.freezeLeader()
+	s.stopLeader((*tab).halt)
+	s.expectAgreement()
+	s.stopLeader((*tab).freeze)
 	s.expectAgreement()
 	s.expectOneLeaderAtATime()
 }
@@ -60,8 +60,7 @@ type pageSwarm struct {
 	posted  int
 }
 
-// observer notes by the machine's clock when a page has believed that it leads, and what it believes
-// in the first statement after a freeze.
+// observer notes by the machine's clock when a page has believed that it leads.
 const observer = `
 	window.terms = {}
 	function look () {
@@ -72,7 +71,6 @@ const observer = `
 		return true
 	}
 	setInterval(look, 10)
-	document.addEventListener('resume', () => { window.woken = { held: look(), claim: swarm.claim } })
 	window.look = look
 	window.element = (id) => document.getElementById(id)
 	window.list = (id) => [...element(id).children].map((item) => item.textContent).sort()`
@@ -144,12 +142,12 @@ func (s *pageSwarm) postTasks() {
 	}
 }
 
-// freezeLeader freezes the leader's tab amid its transactions, until another page leads.
-func (s *pageSwarm) freezeLeader() {
+// stopLeader stops the leader's tab amid its transactions, until another page leads.
+func (s *pageSwarm) stopLeader(stop func(p *tab, statement string) (resume func())) {
 	name := s.leader()
 	frozen := s.tabs[name]
 	s.postTasks()
-	frozen.setState(page.SetWebLifecycleStateStateFrozen)
+	resume := stop(frozen, "window.woken = { held: look(), claim: swarm.claim }")
 	delete(s.tabs, name)
 
 	s.leader()
@@ -158,9 +156,10 @@ func (s *pageSwarm) freezeLeader() {
 		p.await("list('agents').length", strconv.Itoa(len(s.tabs)))
 	}
 
-	frozen.setState(page.SetWebLifecycleStateStateActive)
+	resume()
 	s.tabs[name] = frozen
 	frozen.await("[window.woken?.held, window.woken?.claim.signal.reason?.code]", "false,claim-lost")
+	frozen.run("delete window.woken")
 }
 
 // expectAgreement waits until each posted task has a winner, and all pages show the cluster's state.
@@ -226,8 +225,8 @@ func (s *pageSwarm) expectOneLeaderAtATime() {
 	}
 	slices.SortFunc(terms, func(a, b term) int { return cmp.Compare(a.From, b.From) })
 
-	// Each of the three faults has ended a term.
-	if len(terms) < 4 {
+	// Each of the four faults has ended a term.
+	if len(terms) < 5 {
 		s.t.Errorf("there were only the terms %v", terms)
 	}
 	for i := 1; i < len(terms); i++ {

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/debugger"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
@@ -160,6 +162,30 @@ func (p *tab) await(expression, want string) {
 		text := p.run("return document.body.innerText")
 		p.t.Fatalf("%s is %q, want %q; the page says:\n%s", expression, got, want, text)
 	}
+}
+
+// halt stops the page's thread, and leaves its sockets open. The function that it returns lets the
+// page go on, beginning with a statement.
+func (p *tab) halt(statement string) (resume func()) {
+	_, err := chromedp.Call(p.ctx, debugger.Enable, debugger.EnableParams{})
+	kit.Must(p.t, err)
+
+	pause := chromedp.Evaluate[int]("setTimeout(() => { debugger; " + statement + " })")
+	first := func(debugger.EventPaused) bool { return true }
+	_, err = chromedp.Run(p.ctx, chromedp.WaitEvent(debugger.Paused, first, pause))
+	kit.Must(p.t, err)
+
+	return func() {
+		_, err := chromedp.Call(p.ctx, debugger.Disable, cdp.Empty{})
+		kit.Must(p.t, err)
+	}
+}
+
+// freeze is like halt, but the browser does it, and closes the page's sockets.
+func (p *tab) freeze(statement string) (resume func()) {
+	p.run("document.addEventListener('resume', () => { " + statement + " }, { once: true })")
+	p.setState(page.SetWebLifecycleStateStateFrozen)
+	return func() { p.setState(page.SetWebLifecycleStateStateActive) }
 }
 
 // setState freezes the page, as a browser does to save power, or lets it go on. Either hides it.

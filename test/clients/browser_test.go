@@ -53,6 +53,7 @@ func TestBrowser(t *testing.T) {
 		}
 	})
 	t.Run("a machine that sleeps", func(t *testing.T) { testSleep(b.open(t, site), server) })
+	t.Run("a short freeze", func(t *testing.T) { testShortFreeze(b.open(t, site), server) })
 	t.Run("back-pressure", func(t *testing.T) { testBackPressure(b.open(t, site), server) })
 	t.Run("a handler that stops its worker", func(t *testing.T) { testStopInHandler(b.open(t, site), server) })
 	t.Run("a hidden page", func(t *testing.T) {
@@ -76,6 +77,20 @@ func testSleep(p *tab, server string) {
 		Date.now = now
 		seen.push(claim.held, (await claim.lost).code, (await client.claim('sleep')).held)`, server)
 	p.await("seen", "false,true,false,claim-lost,true")
+}
+
+// testShortFreeze ends long before the lease. But Chromium closes the sockets of a page that it
+// freezes, which passes the claim on at once.
+func testShortFreeze(p *tab, server string) {
+	p.run(`
+		document.addEventListener('resume', () => { window.heldAtResume = claim.held })
+		window.claim = await (await connect(%s, { keepAlive: 60000 })).claim('freeze')
+		window.firstToken = claim.token`, server)
+	p.setState(page.SetWebLifecycleStateStateFrozen)
+	p.setState(page.SetWebLifecycleStateStateActive)
+
+	p.await("window.heldAtResume", "false")
+	p.await("claim.signal.aborted || claim.token > firstToken", "true") // the reconnect may overtake the closing
 }
 
 // testBackPressure awaits messages at QoS 0, which no answer holds back.

@@ -8,6 +8,17 @@ const SEND_BUFFER = 256 << 10
 /** A WebSocket has no event for the progress of its buffer. */
 const POLL_EVERY = 10
 
+/**
+ * A browser may close the sockets of a page that it freezes, or keeps for the back button. That passes claims on at once,
+ * but the socket would say so only after the page has gone on.
+ * @param {() => void} listener
+ * @param {AbortSignal} signal
+ */
+function onFreeze (listener, signal) {
+  self.addEventListener('freeze', listener, { capture: true, signal }) // it is sent to the document, and does not bubble
+  self.addEventListener('pagehide', (event) => Reflect.get(event, 'persisted') && listener(), { signal })
+}
+
 class BrowserSocket {
   /**
    * @param {import('./servers').Target} server
@@ -19,7 +30,7 @@ class BrowserSocket {
     /** @type {Fifo<{ end: number, written: () => void }>} */
     this.writes = new Fifo()
     this.polling = false
-    this.destroyed = false
+    this.lifetime = new AbortController()
 
     this.socket = new WebSocket(url, 'mqtt') // throws for ws:// in a page from https://
     this.socket.binaryType = 'arraybuffer'
@@ -34,6 +45,7 @@ class BrowserSocket {
       else events.received(new Uint8Array(data))
       this.finishWrites() // a hidden page polls only once a second
     }
+    onFreeze(() => events.failed('the browser has frozen the page'), this.lifetime.signal)
   }
 
   /**
@@ -52,7 +64,7 @@ class BrowserSocket {
   finishWrites () {
     const taken = this.sent - this.socket.bufferedAmount + SEND_BUFFER
     while (this.writes.size > 0 && this.writes.peek().end <= taken) this.writes.shift().written()
-    if (this.writes.size === 0 || this.polling || this.destroyed) return
+    if (this.writes.size === 0 || this.polling || this.lifetime.signal.aborted) return
 
     this.polling = true
     startTimer(POLL_EVERY, () => {
@@ -63,8 +75,8 @@ class BrowserSocket {
 
   /** It does not wait for the closing handshake, which a frozen node never answers. */
   destroy () {
-    if (this.destroyed) return
-    this.destroyed = true
+    if (this.lifetime.signal.aborted) return
+    this.lifetime.abort()
 
     this.socket.onerror = null
     this.socket.close()
