@@ -4,10 +4,10 @@ import secrets
 import sys
 
 from arguments import connect
-from draw import find_winner
+from draw import PREFIX, find_winner, lots_that_are
 
 seconds = int(sys.argv[3]) if sys.argv[3:] else 5
-lot = secrets.token_hex(16)  # the name decides the draw, so nobody may foresee it
+lot = PREFIX + secrets.token_hex(16)  # the name decides the draw, so nobody may foresee it
 
 with connect() as client:
     # The deadline comes second, so that a slow cluster cannot use up the time for bids.
@@ -15,6 +15,7 @@ with connect() as client:
     client.publish(f"lot/{lot}/state", "shut", retain=True, delay=seconds)
     print("opened lot", lot, flush=True)
 
+    next(lots_that_are(client, "shut", lot))
     winner = find_winner(client, lot)
     if winner:
         client.first(f"lot/{lot}/winner", winner)  # for MQTT 3.1.1 clients that come late

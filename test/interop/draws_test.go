@@ -49,13 +49,55 @@ func testDraw(t *testing.T, c *exampleCluster, l language) {
 	}
 }
 
+// An agent that starts among old lots bids at once, leaves an auction alone, and gets past a lot
+// that is deleted before it is judged.
+func TestOldLotsHoldUpNoDraw(t *testing.T) {
+	t.Parallel()
+	c := startExampleCluster(t, thisCheckout)
+	setState := func(lot, state string) {
+		m := foxmq.Message{Topic: "lot/" + lot + "/state", Payload: []byte(state), QoS: 1, Retain: true}
+		_, err := c.Client(0).Publish(kit.Context(t), m)
+		kit.Must(t, err)
+	}
+
+	const oldLots = 40
+	for i := range oldLots {
+		setState(fmt.Sprint("draw-", i), "shut")
+	}
+	setState("draw-deleted", "shut")
+	setState("7", "open")
+	setState("draw-new", "open")
+
+	var agents []*running
+	names := []string{"a", "b", "one"}
+	for i, l := range languages(t, thisCheckout, "") {
+		agents = append(agents, c.launch(t, l, "draw_agent", names[i], c.Addr(i)))
+	}
+
+	for _, agent := range agents {
+		line := agent.until("lot")
+		for !strings.Contains(line, "has bid") && !strings.Contains(line, "draw-deleted") {
+			line = agent.until("lot")
+		}
+		if !strings.HasSuffix(line, "has bid for lot draw-new") {
+			t.Fatalf("%v says %q before it bids for the new lot", agent.cmd.Args, line)
+		}
+	}
+
+	setState("draw-deleted", "")
+	setState("draw-new", "shut")
+	for _, agent := range agents {
+		agent.until("the winner of lot draw-new is " + winnerOf("draw-new", names[:len(agents)]))
+	}
+}
+
 // oddBidders have names that a careless judge would split, unescape or take for something else.
 var oddBidders = []string{"state", " two  words ", `-n\t"%s'*`, "zoë 🦊"}
 
 // riggedLot returns a lot that one of the bidders wins, although each decoy has a lower ticket.
 func riggedLot(winner string, bidders []string, decoys ...string) string {
 	for i := 0; ; i++ {
-		lot := fmt.Sprint(i)
+		lot := fmt.Sprint("draw-", i)
 		loses := func(decoy string) bool { return winnerOf(lot, []string{winner, decoy}) == winner }
 		if winnerOf(lot, bidders) == winner && !slices.ContainsFunc(decoys, loses) {
 			return lot
