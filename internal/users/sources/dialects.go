@@ -11,9 +11,10 @@ import (
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/foxmq/foxmq/internal/util/sqlconfig"
 )
 
 var postgreSQL = dialect{
@@ -29,25 +30,11 @@ var postgreSQL = dialect{
 }
 
 func connectPostgreSQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
-	// These dummy values keep pgx from reading the PG* environment variables for them. The values
-	// that matter are replaced below.
-	config, err := pgx.ParseConfig(
-		"host=localhost port=5432 user=foxmq passfile='' sslmode=disable target_session_attrs=any",
-	)
+	config, err := sqlServer(c, at).PostgreSQL("")
 	if err != nil {
 		return nil, err
 	}
-	config.Host = at.host
-	config.Port = at.port
-	config.TLSConfig = at.tls
-	config.Fallbacks = nil
-	config.User = c.Username
-	config.Password = at.password
-	config.Database = c.Database
-	config.RuntimeParams = map[string]string{"application_name": "foxmq"}
 
-	// Needs one round trip, works through PgBouncer, and lets the server infer types.
-	config.DefaultQueryExecMode = pgx.QueryExecModeExec
 	always := func(context.Context, stdlib.ShouldPingParams) bool { return true }
 	return stdlib.GetConnector(*config, stdlib.OptionShouldPing(always)), nil
 }
@@ -65,13 +52,12 @@ var mySQL = dialect{
 }
 
 func connectMySQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
-	config := mysql.NewConfig()
-	config.Net = "tcp"
-	config.Addr = at.address()
-	config.TLS = at.tls
-	config.User = c.Username
-	config.Passwd = at.password
-	config.DBName = c.Database
-	config.Logger = &mysql.NopLogger{} // the driver's log would only repeat the returned errors
-	return mysql.NewConnector(config)
+	return mysql.NewConnector(sqlServer(c, at).MySQL())
+}
+
+func sqlServer(c *sqlTable, at *endpoint) sqlconfig.Server {
+	return sqlconfig.Server{
+		Host: at.host, Port: at.port, TLS: at.tls,
+		Username: c.Username, Password: at.password, Database: c.Database,
+	}
 }

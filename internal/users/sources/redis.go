@@ -17,6 +17,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
 type redisTable struct {
@@ -137,7 +139,7 @@ func (r *redisDatabase) user(ctx context.Context, l *Login) (fields, error) {
 	}
 	u, err := r.layout.user(ctx, r.client, r.userKey.fill(l), l)
 	if err != nil {
-		return nil, r.table.fail("server", "%w", withHint(err))
+		return nil, r.table.fail("server", "%w", tlsutil.WithSetting(err))
 	}
 	return u, nil
 }
@@ -145,7 +147,7 @@ func (r *redisDatabase) user(ctx context.Context, l *Login) (fields, error) {
 func (r *redisDatabase) rights(ctx context.Context, l *Login) ([]fields, error) {
 	found, err := r.client.HGetAll(ctx, r.rightsKey.fill(l)).Result()
 	if err != nil {
-		return nil, r.table.fail("server", "%w", withHint(err))
+		return nil, r.table.fail("server", "%w", tlsutil.WithSetting(err))
 	}
 
 	// A hash has no order, and a wider rule must not hide one that allows only bids.

@@ -2,9 +2,6 @@ package sources
 
 import (
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -87,17 +84,6 @@ func (t *table) encryption(caFile string) (*tls.Config, error) {
 	}
 	t.lifetimes = tlsutil.AuthorityLifetimes(caFile)
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities}, nil
-}
-
-// withHint adds the name of the relevant setting to a TLS error.
-func withHint(err error) error {
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("%w; see ca-file", err)
-	}
-	if text := err.Error(); strings.Contains(text, "refused TLS") || strings.Contains(text, "not support TLS") {
-		return fmt.Errorf("%w; see tls", err)
-	}
-	return err
 }
 
 func (t *table) warnUnencrypted(host string) {

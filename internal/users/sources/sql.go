@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
@@ -135,7 +136,7 @@ func (s *sqlDatabase) rights(ctx context.Context, l *Login) ([]fields, error) {
 func (s *sqlDatabase) run(ctx context.Context, q *query, l *Login) ([]fields, error) {
 	conn, err := s.db().Conn(ctx)
 	if err != nil {
-		return nil, s.table.fail("server", "%w", withHint(err))
+		return nil, s.table.fail("server", "%w", tlsutil.WithSetting(err))
 	}
 	defer conn.Close()
 	rows, err := q.run(ctx, conn, l)
