@@ -51,6 +51,13 @@ func TestLightBuildLeavesOutTheClients(t *testing.T) {
 		{"bridges.toml", bridge + "redis.server = 'localhost'", unfit + `Redis` + tag, true},
 		{
 			"bridges.toml",
+			"[[bridge]]\nname = 'b'\nout = [{ filter = '#' }]\n" +
+				"sql = { type = 'mysql', server = 'localhost', database = 'd', username = 'u' }",
+			unfit + `SQL` + tag,
+			true,
+		},
+		{
+			"bridges.toml",
 			bridge + "kafka = { brokers = ['localhost'], compression = 'zip' }",
 			`compression: want`,
 			false,

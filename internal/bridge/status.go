@@ -162,7 +162,7 @@ type Overview struct {
 // Bridge is a bridge in an Overview.
 type Bridge struct {
 	Name        string  `json:"name"`
-	Kind        string  `json:"kind" jsonschema:"kafka, webhook, mqtt or redis"`
+	Kind        string  `json:"kind" jsonschema:"kafka, webhook, mqtt, redis or sql"`
 	State       string  `json:"state" jsonschema:"running, failing, paused or unowned"`
 	Owner       *int    `json:"owner,omitzero" jsonschema:"the node that runs it"`
 	Problem     string  `json:"problem,omitzero" jsonschema:"why it is failing"`

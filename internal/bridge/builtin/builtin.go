@@ -1,5 +1,5 @@
-// Package builtin chooses the connector for a bridge's settings. It links the clients for Kafka and
-// Redis, which are large, so only package server imports it.
+// Package builtin chooses the connector for a bridge's settings. It links the clients for Kafka,
+// Redis and SQL, which are large, so only package server imports it.
 package builtin
 
 import (
@@ -11,6 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
 	"github.com/foxmq/foxmq/internal/bridge/redis"
 	"github.com/foxmq/foxmq/internal/bridge/redis/redisconn"
+	"github.com/foxmq/foxmq/internal/bridge/sqlbridge"
+	"github.com/foxmq/foxmq/internal/bridge/sqlbridge/sqlconn"
 	"github.com/foxmq/foxmq/internal/bridge/webhook"
 )
 
@@ -21,6 +23,8 @@ func Load(settings connector.Settings, b connector.Bridge) (connector.Dial, erro
 		return kafkaconn.Load(s, b)
 	case *redis.Settings:
 		return redisconn.Load(s, b)
+	case *sqlbridge.Settings:
+		return sqlconn.Load(s, b)
 	case *mqttbridge.Settings:
 		return s.Load(b)
 	case *webhook.Settings:

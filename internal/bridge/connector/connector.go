@@ -1,6 +1,6 @@
 // Package connector is the interface between a bridge and its remote system: Kafka, a webhook,
-// another broker or Redis. The bridge decides what is sent and when, and repeats what fails. A
-// connector speaks a protocol, and never reconnects or backs off.
+// another broker, Redis or an SQL database. The bridge decides what is sent and when, and repeats what
+// fails. A connector speaks a protocol, and never reconnects or backs off.
 package connector
 
 import (

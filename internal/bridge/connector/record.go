@@ -65,8 +65,8 @@ type Record struct {
 	Time  time.Time // consensus time
 	Key   string    // records with the same key keep their order
 
-	// The Kafka topic, MQTT topic, stream or channel; for a webhook or Redis workers, the topic
-	// named in the request.
+	// The Kafka topic, MQTT topic, stream, channel or table; for a webhook or Redis workers, the
+	// topic named in the request.
 	Target string
 
 	Node     string // the node that the client is connected to

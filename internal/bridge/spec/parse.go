@@ -190,8 +190,11 @@ func (p *Plan) checkConnector() (err error) {
 	take("webhook", p.Webhook, p.Webhook != nil)
 	take("mqtt", p.MQTT, p.MQTT != nil)
 	take("redis", p.Redis, p.Redis != nil)
+	take("sql", p.SQL, p.SQL != nil)
 	if given != 1 {
-		return errors.New("want exactly one of [bridge.kafka], [bridge.webhook], [bridge.mqtt] and [bridge.redis]")
+		return errors.New(
+			"want exactly one of [bridge.kafka], [bridge.webhook], [bridge.mqtt], [bridge.redis] and [bridge.sql]",
+		)
 	}
 
 	p.Traits, err = p.Connector.Check(p.bridge())
@@ -222,7 +225,7 @@ func (p *Plan) checkEvents() error {
 func (p *Plan) checkOut() error {
 	for i := range p.Out {
 		o := &p.Out[i]
-		if err := cmp.Or(o.checkFilter(), o.check(o.Filter, "client"), p.checkTarget(o)); err != nil {
+		if err := cmp.Or(o.checkFilter(), p.fixTarget(o), o.check(o.Filter, "client"), p.checkTarget(o)); err != nil {
 			return fmt.Errorf("out[%d].%w", i, err)
 		}
 		p.filters.Subscribe(o.Filter, i, struct{}{})
@@ -243,6 +246,19 @@ func (o *Out) checkFilter() error {
 	case strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) || topic.IsQueue(o.Filter):
 		return errors.New("filter: topics below $SYS/, $queue/ and $to/ cannot be bridged")
 	}
+	return nil
+}
+
+// fixTarget makes an SQL bridge's table the target of a rule. Records with one target keep their order.
+func (p *Plan) fixTarget(o *Out) error {
+	if p.SQL == nil {
+		return nil
+	}
+	if o.To != "" {
+		return errors.New("to: a row keeps its topic, and [bridge.sql] names the table; remove it")
+	}
+
+	o.To = p.SQL.MessageTable()
 	return nil
 }
 

@@ -58,6 +58,7 @@ func TestARobotsKeysNeedTheirLevel(t *testing.T) {
 
 		"queue-qos0": oneServer + "mqtt.clean = 'in'\nmqtt.queue-qos0 = true",
 		"name-check": all + "mqtt = { url = 'mqtts://a', clean = 'in', name-check = 'none' }",
+		"sql":        all + table,
 	} {
 		plans, err := parse(keys)
 		if err != nil {
@@ -66,6 +67,7 @@ func TestARobotsKeysNeedTheirLevel(t *testing.T) {
 
 		want, differs := map[string]uint64{
 			"": 0, "clean": level.CleanBridges, "queue-qos0": level.Upgrades, "name-check": level.Upgrades,
+			"sql": level.Upgrades,
 		}[key]
 		if !differs {
 			want = level.RobotBridges

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/kafka"
 	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
 	"github.com/foxmq/foxmq/internal/bridge/redis"
+	"github.com/foxmq/foxmq/internal/bridge/sqlbridge"
 	"github.com/foxmq/foxmq/internal/bridge/webhook"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
@@ -26,7 +27,7 @@ import (
 type Plan struct {
 	Table
 	Spec      command.BridgeSpec // the bridge as the cluster stores it
-	Kind      string             // "kafka", "webhook", "mqtt" or "redis"
+	Kind      string             // "kafka", "webhook", "mqtt", "redis" or "sql"
 	Connector connector.Settings
 	Traits    connector.Traits
 
@@ -52,6 +53,7 @@ type Table struct {
 	Webhook *webhook.Settings    `toml:"webhook"`
 	MQTT    *mqttbridge.Settings `toml:"mqtt"`
 	Redis   *redis.Settings      `toml:"redis"`
+	SQL     *sqlbridge.Settings  `toml:"sql"`
 }
 
 // MinLimit is the least limit, since the backlog is measured in history segments of 1 MiB.
@@ -120,6 +122,8 @@ func (p *Plan) shortestAge() (shortest time.Duration) {
 // some nodes cannot read the key. The level is 0 if all can.
 func (p *Plan) NewestKey() (key string, needs uint64) {
 	switch {
+	case p.SQL != nil:
+		return "sql", level.SQLBridges
 	case p.MQTT != nil && p.MQTT.QueueQoS0 != nil:
 		return "queue-qos0", level.ImportedBridges
 	case p.MQTT != nil && p.MQTT.NameCheck != nil:

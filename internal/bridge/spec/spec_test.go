@@ -18,6 +18,7 @@ const (
 	named    = "mqtt = { url = 'mqtt://localhost', client-id = 'c' }\n"
 	events   = "events = ['client.connected']\n"
 	second   = "[[bridge]]\nname = 'c'\n"
+	table    = "sql = { type = 'mysql', server = 'localhost', database = 'd', username = 'u' }\n"
 	channels = "redis = { server = 'localhost', mode = 'channels' }\n"
 )
 
@@ -52,6 +53,9 @@ func TestMistakes(t *testing.T) {
 		"key = 'user'":                  "key: want",
 		"at-limit = 'block'":            "at-limit: want",
 		hook + "events = ['x']":         "events: want",
+		table + events:                  "takes no client events",
+
+		table + "out = [{ filter = 'a', to = 'b' }]": "out[0].to: a row keeps its topic",
 
 		"retry-min = 9\nretry-max = 1":                      "want at most retry-max",
 		"mqtt.keep-alive = { Duration = -1 }":               "f:3:",

@@ -201,6 +201,9 @@ const CleanBridges = Reloads
 // ImportedBridges is the level from which an MQTT bridge can have queue-qos0 and name-check.
 const ImportedBridges = Upgrades
 
+// SQLBridges is the level from which a bridge can write to an SQL table.
+const SQLBridges = Upgrades
+
 // The features of level Upgrades.
 const (
 	ShortIsolation = Upgrades // a blamed job runs alone only for its last attempt, and only for a while

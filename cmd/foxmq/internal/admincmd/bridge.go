@@ -24,7 +24,7 @@ import (
 
 // NewBridge returns the command foxmq bridge.
 func NewBridge() *cobra.Command {
-	return cmdline.NewGroup("bridge", "Connect the cluster to Kafka, webhooks, other brokers and Redis",
+	return cmdline.NewGroup("bridge", "Connect the cluster to Kafka, webhooks, other brokers, Redis and SQL",
 		newBridgeApply(), newBridgeConfig(), newBridgeList(), newBridgeSkip(), newBridgeRefused(),
 		newBridgeSwitch("pause", "Pause a bridge; its messages wait until it resumes", (*apiclient.Client).PauseBridge),
 		newBridgeSwitch("resume", "Let a paused bridge send and receive again", (*apiclient.Client).ResumeBridge),
