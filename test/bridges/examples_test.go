@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/databases"
 	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
@@ -19,6 +21,9 @@ func TestExamples(t *testing.T) {
 	t.Parallel()
 	s := start(t, 1)
 	kafka, hook, broker, redis := remotes.Kafka(t), remotes.Webhook(t), remotes.Mosquitto(t), remotes.Redis(t)
+	database := databases.PostgreSQL(t)
+	s.awaitLevel(level.SQLBridges)
+	s.write("secrets/database-password", "secret\n")
 	page, err := os.ReadFile("../../docs/bridges.md")
 	s.check(err)
 	var config strings.Builder
@@ -29,7 +34,7 @@ func TestExamples(t *testing.T) {
 	s.check(os.Link(filepath.Join(s.Dir(), "secrets/cert.pem"), filepath.Join(s.Dir(), "secrets/ca.pem")))
 	text := strings.NewReplacer(
 		"localhost:9092", kafka.Addr, "localhost:3000", hook.Addr,
-		"localhost:8884", broker.Addr, "localhost:6379", redis.Addr,
+		"localhost:8884", broker.Addr, "localhost:6379", redis.Addr, "localhost:5432", database.Addr,
 	).Replace(config.String())
 	if strings.Contains(text, "localhost") {
 		t.Fatal("an example names a server that this test does not run")
@@ -51,6 +56,7 @@ func TestExamples(t *testing.T) {
 	})
 	arrives(t, broker, "graz/oven/temperature", "180")
 	arrives(t, redis, "sensors:oven", "180")
+	s.awaitRows(database, "180")
 	arrives(t, hook, "alarms/oven", "hot")
 	arrives(t, hook, "client.connected", "oven")
 	arrives(t, hook, "client.disconnected", "oven")

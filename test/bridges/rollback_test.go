@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,23 +27,6 @@ name = "b"
 retry-max = "200ms"
 out = [{ filter = "out/+", to = "{2}" }]
 `
-
-// awaitPayloads waits until a list has at least as many payloads as are wanted, and compares them.
-func awaitPayloads(t *testing.T, list func() []string, want ...string) {
-	t.Helper()
-	kit.Comes(kit.Patience, func() bool { return len(list()) >= len(want) })
-	if got := list(); !slices.Equal(got, want) {
-		t.Fatalf("the remote system has %.200q, want %q", got, want)
-	}
-}
-
-// awaitPosition waits until the cluster has stored a position after all that was published.
-func (s *location) awaitPosition() bridge.Bridge {
-	s.t.Helper()
-	status, err := s.Status(s.at)
-	s.check(err)
-	return s.await("b", "the position", func(b *bridge.Bridge) bool { return b.Place > status.Node.Index })
-}
 
 func TestRedisFromASnapshotGetsWhatItLacks(t *testing.T) {
 	t.Parallel()

@@ -22,6 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/kafka"
 	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
 	"github.com/foxmq/foxmq/internal/bridge/redis"
+	"github.com/foxmq/foxmq/internal/bridge/sqlbridge"
 	"github.com/foxmq/foxmq/internal/bridge/webhook"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 	"github.com/foxmq/foxmq/test/kit"
@@ -52,6 +53,7 @@ func newBridge(t *testing.T, kind, settings string, in ...string) *bridge {
 		"webhook": &webhook.Settings{},
 		"mqtt":    &mqttbridge.Settings{},
 		"redis":   &redis.Settings{},
+		"sql":     &sqlbridge.Settings{},
 	}[kind]}
 	b.Bridge = connector.Bridge{Name: "b", Cluster: "c1", Dir: t.TempDir(), Out: true, Note: b}
 	b.set(settings)

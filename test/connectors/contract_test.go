@@ -159,6 +159,7 @@ func TestAnAbsentServerIsNoRefusal(t *testing.T) {
 func (b *bridge) attempt() error {
 	conn, err := b.tryDial(always)
 	if err == nil {
+		defer conn.Close()
 		_, err = trySend(b.t, conn, record(1))
 	}
 	return err
@@ -249,6 +250,7 @@ func TestMessageReachesAnotherClusterAndDoesNotLoop(t *testing.T) {
 func TestMistakesInSettings(t *testing.T) {
 	const kafka, hook, broker, redis = `brokers = ["127.0.0.1"]; `, `url = "http://127.0.0.1"; `,
 		`url = "127.0.0.1"; `, `server = "::1"; `
+	const sql = `type = "mysql"; server = "::1"; database = "d"; username = "u"; `
 	for _, c := range []struct{ kind, settings, in, want string }{
 		{"kafka", ``, "", "brokers: want"},
 		{"kafka", `brokers = ["a:1,b:2"]`, "", "brokers: want"},
@@ -278,6 +280,13 @@ func TestMistakesInSettings(t *testing.T) {
 		{"redis", redis + `mode = "lists"`, "", "mode: want"},
 		{"redis", redis + `mode = "channels"; max-length = 1`, "", "only with"},
 		{"redis", redis + `mode = "requests"`, "a", "response topic"},
+		{"sql", `type = "sqlite"`, "", "type: want"},
+		{"sql", `type = "postgresql"; server = "postgres://a/b"`, "", "server: want"},
+		{"sql", `type = "mysql"; server = "::1"`, "", "database: want"},
+		{"sql", `type = "mysql"; server = "::1"; database = "d"; username = "a\u0000b"`, "", "username: want"},
+		{"sql", sql + `table = 'a"b'`, "", "table: want"},
+		{"sql", sql + `table = "` + strings.Repeat("a", 55) + `"`, "", "table: want"},
+		{"sql", sql, "a", "only sends"},
 	} {
 		b := newBridge(t, c.kind, c.settings, strings.Fields(c.in)...)
 		b.file("lines", "a\nb")

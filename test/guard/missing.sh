@@ -35,6 +35,7 @@ want 'chromium fonts-inter fonts-dejavu-core' command -v chromium
 want esbuild command -v esbuild
 want postgresql ls /usr/lib/postgresql/*/bin/initdb
 want 'mariadb-server-core mariadb-client-core' test -x /usr/sbin/mariadbd
+want mariadb-client command -v mariadb-dump
 want redis-server test -x /usr/bin/redis-server
 want nginx-light test -x /usr/sbin/nginx
 want haproxy test -x /usr/sbin/haproxy

@@ -79,7 +79,7 @@ failover) ## how long ordering pauses when one of four nodes is killed
   FOXMQ_FAILOVER=24 verbose ./test/e2e -run TestKill "$@" | grep -E 'paused|^(---|ok|FAIL)' ;;
 members) ## the pauses that subscribers see in 100 changes of members
   verbose ./test/members -run '^TestSwitchesUnderLoad$' -switches 100 "$@" ;;
-bridges) ## 100,000 messages each way through each kind of bridge under faults, an hour's backlog, and the rate to Kafka
+bridges) ## 100,000 messages each way through each kind of bridge under faults, an hour's backlog, and the rates to Kafka and SQL
   verbose ./test/bridges -full "$@" ;;
 backup) ## what clients feel while a backup of 1,000,000 retained messages and 100,000 sessions is written
   tables ./test/restore -run '^TestFigures$' -figures "$@" ;;

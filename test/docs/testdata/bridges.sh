@@ -1,10 +1,11 @@
 # shellcheck shell=bash
-# Only the webhook has a server here. TestExamples in test/bridges runs all four bridges of the page against real servers.
+# Only the webhook has a server here. TestExamples in test/bridges runs all bridges of the page against real servers.
 
 write_certificates() {
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=graz \
     -keyout foxmq.d/secrets/key.pem -out foxmq.d/secrets/cert.pem
   cp foxmq.d/secrets/cert.pem foxmq.d/secrets/ca.pem
+  (umask 077; echo secret > foxmq.d/secrets/database-password)
 }
 
 reject_a_message() { foxmq pub alarms/oven unacceptable -q 1; }

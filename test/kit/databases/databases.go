@@ -3,7 +3,10 @@ package databases
 import (
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/foxmq/foxmq/test/kit"
@@ -30,11 +33,35 @@ func PostgreSQL(t testing.TB) *Server {
 		"-c", "ssl=on", "-c", "ssl_cert_file=" + s.CAFile, "-c", "ssl_key_file=" + s.keyFile(),
 	}
 	s.signal = os.Interrupt
-	s.client = []string{"psql", "-qv", "ON_ERROR_STOP=1", "postgresql://foxmq:secret@" + s.Addr + "/postgres"}
+	s.crash = syscall.SIGQUIT // unlike SIGKILL, it also ends the server's other processes
+	s.Type = "postgresql"
+	url := "postgresql://foxmq:secret@" + s.Addr
+	s.dumper = []string{"pg_dump", "--clean", "--if-exists", "--dbname=" + url + "/mqtt"}
+	s.client = []string{"psql", "-qAtF", "\t", "-P", "null=NULL", "-v", "ON_ERROR_STOP=1", url + "/postgres"}
 	s.Start()
 	s.Run("CREATE DATABASE mqtt")
-	s.client[len(s.client)-1] = "postgresql://foxmq:secret@" + s.Addr + "/mqtt"
+	s.client[len(s.client)-1] = url + "/mqtt"
 	return s
+}
+
+// RequireCertificate writes a client's certificate and key, and restarts PostgreSQL so that it admits
+// only that client to "mqtt". Run and Query then use the database "postgres".
+func (s *Server) RequireCertificate(certFile, keyFile string) {
+	s.t.Helper()
+	kit.Must(s.t, exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+		"-nodes", "-subj", "/CN=foxmq", "-out", certFile, "-keyout", keyFile).Run())
+	authority, rules := filepath.Join(s.dir, "client"), filepath.Join(s.dir, "data", "pg_hba.conf")
+	certificate, err := os.ReadFile(certFile)
+	kit.Must(s.t, err)
+	kit.Must(s.t, os.WriteFile(authority, certificate, 0o644))
+
+	kit.Must(s.t, os.WriteFile(rules, []byte("hostssl mqtt all all scram-sha-256 clientcert=verify-ca\n"+
+		"host postgres all all scram-sha-256\n"), 0o600))
+	s.client[len(s.client)-1] = "postgresql://foxmq:secret@" + s.Addr + "/postgres"
+
+	s.Stop()
+	s.command = append(s.command, "-c", "ssl_ca_file="+authority)
+	s.Start()
 }
 
 // MariaDB runs a MariaDB server until the test ends.
@@ -52,12 +79,38 @@ func MariaDB(t testing.TB) *Server {
 		append(common, socket, "--bind-address=127.0.0.1", "--port="+port,
 			"--ssl-cert="+s.CAFile, "--ssl-key="+s.keyFile())...)
 	s.signal = os.Kill
-	s.client = []string{"mariadb", "--no-defaults", socket, "--user=root"}
+	s.crash = os.Kill
+	s.Type = "mariadb"
+	login := []string{"--no-defaults", socket, "--user=root", "--default-character-set=utf8mb4"}
+	s.dumper = slices.Concat([]string{"mariadb-dump"}, login, []string{"--hex-blob", "mqtt"})
+	s.client = slices.Concat([]string{"mariadb"}, login, []string{"--skip-column-names", "--raw"})
 	s.Start()
 	s.Run("CREATE DATABASE mqtt; GRANT ALL ON mqtt.* TO foxmq IDENTIFIED BY 'secret'")
 	s.client = append(s.client, "mqtt")
 	return s
 }
+
+// EachSQL runs a test with each SQL server, in parallel.
+func EachSQL(t *testing.T, test func(*testing.T, *Server)) {
+	t.Parallel()
+	for name, start := range map[string]func(testing.TB) *Server{"postgresql": PostgreSQL, "mariadb": MariaDB} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, start(t))
+		})
+	}
+}
+
+// Choose returns the first text for PostgreSQL, and the second for MariaDB.
+func (s *Server) Choose(postgreSQL, mariaDB string) string {
+	if s.Type == "postgresql" {
+		return postgreSQL
+	}
+	return mariaDB
+}
+
+// AwaitNextSecond lets MariaDB give a new table another time of creation than the present ones.
+func (s *Server) AwaitNextSecond() { s.Run(s.Choose("", "DO SLEEP(1)")) }
 
 // Redis runs a Redis server until the test ends, and also returns its TLS address. The server's Run
 // method takes one Redis command per line. The user "foxmq", with the password "secret", may run

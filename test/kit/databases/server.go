@@ -18,12 +18,15 @@ import (
 type Server struct {
 	Addr   string
 	CAFile string // file with the server's certificate
+	Type   string // of an SQL server, as in the settings
 
 	t       testing.TB
 	dir     string
 	as      []string // options of setpriv: the user that the server runs as
 	command []string
 	signal  os.Signal // the signal that stops the server immediately
+	crash   os.Signal // the signal that gives an SQL server no time to write anything
+	dumper  []string  // command line that writes a backup of the database
 	client  []string  // command line of a client that runs the SQL or Redis commands on its standard input
 	process *os.Process
 }
@@ -81,11 +84,16 @@ func (s *Server) answers() bool {
 }
 
 // Stop ends the server.
-func (s *Server) Stop() {
+func (s *Server) Stop() { s.end(s.signal) }
+
+// Kill ends an SQL server so that it needs crash recovery.
+func (s *Server) Kill() { s.end(s.crash) }
+
+func (s *Server) end(signal os.Signal) {
 	if s.process == nil {
 		return
 	}
-	_ = s.process.Signal(s.signal)
+	_ = s.process.Signal(signal)
 	_, _ = s.process.Wait()
 	s.process = nil
 }
@@ -96,6 +104,39 @@ func (s *Server) Run(sql string) {
 	if out, err := s.run(sql); err != nil {
 		s.t.Fatalf("%v\n%s", err, out)
 	}
+}
+
+// Query returns the rows of an SQL query, with tabs between the values.
+func (s *Server) Query(sql string) []string {
+	s.t.Helper()
+	out, err := s.run(sql)
+	if err != nil {
+		s.t.Fatalf("%v\n%s", err, out)
+	}
+	return strings.FieldsFunc(string(out), func(r rune) bool { return r == '\n' })
+}
+
+// Dump returns a backup of some tables, or of all. Run restores it.
+func (s *Server) Dump(tables ...string) string {
+	s.t.Helper()
+	command := slices.Clone(s.dumper)
+	for _, table := range tables {
+		if s.Type == "postgresql" {
+			table = "--table=" + table
+		}
+		command = append(command, table)
+	}
+
+	out, err := exec.Command(command[0], command[1:]...).Output()
+	kit.Must(s.t, err)
+	return string(out)
+}
+
+// In returns the server for a subtest, which its errors then fail. The subtest must not stop it.
+func (s *Server) In(t testing.TB) *Server {
+	borrowed := *s
+	borrowed.t = t
+	return &borrowed
 }
 
 func (s *Server) run(sql string) ([]byte, error) {
