@@ -21,12 +21,12 @@ var sqlServers = []func(testing.TB) *databases.Server{databases.PostgreSQL, data
 
 // reading returns a message with about 100 bytes of JSON.
 func reading(n int) (topic, payload string) {
-	const format = `{"sequence": %d, "celsius": %d.5, "humidity": 40, "battery": 97, "state": "running", "site": "graz"}`
+	const format = `{"sequence": %d, "celsius": %d.5, "humidity": 40, "battery": 97, "state": "running", "site": "a"}`
 	return fmt.Sprint("out/", n%100), fmt.Sprintf(format, n, n%40)
 }
 
-// TestSQLRate prints how fast a bridge stores a backlog, and how fast a plain program inserts the same
-// rows into the same table. They take turns, so that other work on the machine slows both.
+// TestSQLRate prints how fast a bridge stores a backlog, and how fast a plain program inserts the
+// same rows into the same table. They take turns, so that other work on the machine slows both.
 func TestSQLRate(t *testing.T) {
 	if !*full {
 		t.Skip("make bench OF=bridges")
@@ -160,8 +160,8 @@ func byColumn(rows []plainRow) []any {
 	}
 }
 
-// TestSQLMemory compares the owner's peak memory while it stores a backlog, and one that is four times
-// as long.
+// TestSQLMemory compares the owner's peak memory while it stores a backlog, and one that is four
+// times as long.
 func TestSQLMemory(t *testing.T) {
 	if !*full {
 		t.Skip("make bench OF=bridges")

@@ -21,6 +21,7 @@ const sqlConfig = `
 [[bridge]]
 name = "b"
 retry-max = "200ms"
+batch-size = %d
 out = [{ filter = "out/#" }, { filter = "out/+" }]
 
 [bridge.sql]
@@ -33,11 +34,13 @@ timeout = "10s"
 `
 
 // bridgeTo applies the bridge "b", and waits until it has made its tables.
-func (s *location) bridgeTo(db *databases.Server) {
+func (s *location) bridgeTo(db *databases.Server) { s.bridgeInBatches(db, 1000) }
+
+func (s *location) bridgeInBatches(db *databases.Server, batchSize int) {
 	s.t.Helper()
 	s.awaitLevel(level.SQLBridges)
 	s.write("secrets/password", "secret\n")
-	s.apply(sqlConfig, db.Type, db.Addr)
+	s.apply(sqlConfig, batchSize, db.Type, db.Addr)
 	s.awaitTables(db)
 }
 
@@ -75,7 +78,7 @@ func TestSQLGetsEachMessageOnceAndInOrder(t *testing.T) {
 
 	databases.EachSQL(t, func(t *testing.T, db *databases.Server) {
 		s := start(t, 4, "--node-timeout", "3s", "--keep-stream", "1h")
-		s.bridgeTo(db)
+		s.bridgeInBatches(db, total/1000) // so that a backlog lasts until the fault
 
 		// Without its key, the table would take a duplicate. The new column shows the order of insertion.
 		db.Run(db.Choose("ALTER TABLE messages DROP CONSTRAINT messages_pkey, ADD arrival bigserial",

@@ -221,8 +221,8 @@ func (s sqlTest) fencing() {
 	s.has("1 3")
 }
 
-// The old owner freezes just before its COMMIT, with all its locks. A relay stands in for that, since
-// a connection in this process would close itself at its timeout.
+// The old owner freezes just before its COMMIT, with all its locks. A relay stands in for that,
+// since a connection in this process would close itself at its timeout.
 func (s sqlTest) frozenOwner() {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	kit.Must(s.t, err)

@@ -1,5 +1,5 @@
-// Package sqlbridge has the settings of a bridge into an SQL table, and checks them. The connector is
-// package sqlconn, so that code which only reads settings links no driver.
+// Package sqlbridge has the settings of a bridge into an SQL table, and checks them. The connector
+// is package sqlconn, so that code which only reads settings links no driver.
 package sqlbridge
 
 import (

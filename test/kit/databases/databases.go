@@ -44,8 +44,8 @@ func PostgreSQL(t testing.TB) *Server {
 	return s
 }
 
-// RequireCertificate writes a client's certificate and key, and restarts PostgreSQL so that it admits
-// only that client to "mqtt". Run and Query then use the database "postgres".
+// RequireCertificate writes a client's certificate and key, and restarts PostgreSQL so that it
+// admits only that client to "mqtt". Run and Query then use the database "postgres".
 func (s *Server) RequireCertificate(certFile, keyFile string) {
 	s.t.Helper()
 	kit.Must(s.t, exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",

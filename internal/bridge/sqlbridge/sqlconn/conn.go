@@ -85,7 +85,8 @@ func (c *conn) open(ctx context.Context, server sqlconfig.Server, dial dialer) e
 	return c.takeOver(ctx)
 }
 
-// createIfMissing looks first, since even CREATE TABLE IF NOT EXISTS needs the right to create tables.
+// createIfMissing looks first, since even CREATE TABLE IF NOT EXISTS needs the right to create
+// tables.
 func (c *conn) createIfMissing(ctx context.Context, t table, definition string) error {
 	identity, err := c.dialect.identify(ctx, t)
 	if err != nil || identity != "" {

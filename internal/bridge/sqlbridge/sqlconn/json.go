@@ -17,7 +17,8 @@ type jsonLimits struct {
 	zeroByte bool // a string may contain \u0000
 }
 
-// PostgreSQL keeps 16,383 decimal places, and refuses a number with more. These bounds stay below that.
+// PostgreSQL keeps 16,383 decimal places, and refuses a number with more. These bounds stay below
+// that.
 const (
 	maxNumberLength = 1000
 	maxExponent     = 1000

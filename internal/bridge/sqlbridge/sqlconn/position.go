@@ -30,8 +30,8 @@ var (
 	errReplaced = errors.New("the table was altered, dropped or restored")
 )
 
-// takeOver shuts out all earlier connections, and finds the position. It waits for a transaction that
-// one of them has open, so a commit whose answer was lost is either counted or never happens.
+// takeOver shuts out all earlier connections, and finds the position. It waits for a transaction
+// that one of them has open, so a commit whose answer was lost is either counted or never happens.
 func (c *conn) takeOver(ctx context.Context) error {
 	if err := c.dialect.begin(ctx); err != nil {
 		return err

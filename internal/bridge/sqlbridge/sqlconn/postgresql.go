@@ -19,8 +19,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/sqlconfig"
 )
 
-// postgreSQL is the dialect of PostgreSQL. It keeps no state in the server's session, so that a pooler
-// may give each transaction another one.
+// postgreSQL is the dialect of PostgreSQL. It keeps no state in the server's session, so that a
+// pooler may give each transaction another one.
 type postgreSQL struct{ *session }
 
 // pinnedOptions keep the node's environment from changing how the bridge connects.
@@ -84,8 +84,8 @@ func (p *postgreSQL) createPositions(t table) string {
 	)`, p.quote(t))
 }
 
-// onExistingBridge fails without the primary key. A dump adds that after all rows, so the bridge waits
-// until they are loaded.
+// onExistingBridge fails without the primary key. A dump adds that after all rows, so the bridge
+// waits until they are loaded.
 func (*postgreSQL) onExistingBridge() string { return "ON CONFLICT (bridge) DO UPDATE SET" }
 
 // insert sends an array for each column, so that the statement is the same for any number of rows.

@@ -97,8 +97,8 @@ func (c *conn) findRefused(ctx context.Context, rows []row, outcomes []error, fa
 	return nil
 }
 
-// bisect inserts rows, and halves those that fail until it has found the refused ones. The others stay
-// in the transaction, because a row may conflict with an earlier one.
+// bisect inserts rows, and halves those that fail until it has found the refused ones. The others
+// stay in the transaction, because a row may conflict with an earlier one.
 func (c *conn) bisect(ctx context.Context, rows []row, outcomes []error) error {
 	err := c.try(ctx, func() error { return c.dialect.insert(ctx, c.messages, rows) })
 	if !blamesRow(err) {

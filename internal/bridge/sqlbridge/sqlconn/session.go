@@ -177,8 +177,8 @@ func readAll(rows *sql.Rows) (values []string, _ error) {
 	return values, rows.Err()
 }
 
-// try calls f within a transaction. If the server refuses a row or a privilege, try undoes only what
-// f has done, and the transaction goes on.
+// try calls f within a transaction. If the server refuses a row or a privilege, try undoes only
+// what f has done, and the transaction goes on.
 func (s *session) try(ctx context.Context, f func() error) error {
 	if _, err := s.exec(ctx, "SAVEPOINT attempt"); err != nil {
 		return err
