@@ -51,6 +51,10 @@ func (t table) quoted(mark string) string {
 	return mark + strings.ReplaceAll(string(t), ".", mark+"."+mark) + mark
 }
 
+// maxPrepared limits a session's statements. Each size of a batch has its own, and a large one takes
+// megabytes on the server.
+const maxPrepared = 8
+
 // session is one connection to the database, which is never replaced. It is not safe for
 // concurrent use.
 type session struct {
@@ -59,6 +63,9 @@ type session struct {
 	pool    *sql.DB
 	link    *sql.Conn
 	socket  atomic.Pointer[net.Conn]
+
+	// Statements by their text; nil if the driver needs no round trip to prepare one.
+	prepared map[string]*sql.Stmt
 }
 
 func newSession(settings *sqlbridge.Settings) *session {
@@ -67,6 +74,7 @@ func newSession(settings *sqlbridge.Settings) *session {
 		s.dialect = &postgreSQL{session: s}
 	} else {
 		s.dialect = &mySQL{session: s}
+		s.prepared = map[string]*sql.Stmt{}
 	}
 	return s
 }
@@ -131,13 +139,39 @@ func (s *session) request(ctx context.Context, f func(context.Context) error) er
 // exec runs a statement, and returns the number of rows that it has matched.
 func (s *session) exec(ctx context.Context, statement string, args ...any) (matched int64, err error) {
 	err = s.request(ctx, func(ctx context.Context) error {
-		result, err := s.link.ExecContext(ctx, s.dialect.bind(statement), args...)
+		result, err := s.execute(ctx, s.dialect.bind(statement), args)
 		if err == nil {
 			matched, err = result.RowsAffected()
 		}
 		return err
 	})
 	return matched, err
+}
+
+func (s *session) execute(ctx context.Context, statement string, args []any) (sql.Result, error) {
+	if s.prepared == nil || len(args) == 0 {
+		return s.link.ExecContext(ctx, statement, args...)
+	}
+
+	if s.prepared[statement] == nil {
+		if len(s.prepared) == maxPrepared {
+			s.forgetStatements()
+		}
+
+		prepared, err := s.link.PrepareContext(ctx, statement)
+		if err != nil {
+			return nil, err
+		}
+		s.prepared[statement] = prepared
+	}
+	return s.prepared[statement].ExecContext(ctx, args...)
+}
+
+func (s *session) forgetStatements() {
+	for _, statement := range s.prepared {
+		_ = statement.Close() // the next request fails too
+	}
+	clear(s.prepared)
 }
 
 // query returns the values of all rows of a result, one after the other.
