@@ -43,7 +43,8 @@ type Bid struct {
 // OwnFirst is like First, but the cluster deletes a won bid when the client's connection ends, so
 // that another agent can take over from one that has died. The client bids again after each
 // reconnect, until Bid.Release or Client.Close is called, or such a bid fails. The context limits
-// only this call; after ErrUncertain, a win is released. It needs machine level 8.
+// only this call; after ErrUncertain, a win is released. It needs machine level 8, and the
+// permission to publish on the topic.
 //
 // A bid is no lock: the winner may be the last to learn that it has ended. Use Claim for that.
 func (c *Client) OwnFirst(ctx context.Context, name string, value []byte) (bid *Bid, won bool, err error) {
@@ -73,8 +74,8 @@ func (c *Client) OwnFirst(ctx context.Context, name string, value []byte) (bid *
 // Release or Client.Close, and a *ConflictError if another client has won during a reconnect.
 func (b *Bid) Context() context.Context { return b.ctx }
 
-// Release deletes the bid, unless it was replaced. That needs the permission to publish on its
-// topic. If ctx ends first, the deletion goes on in the background.
+// Release deletes the bid, unless it was replaced. If ctx ends first, the deletion goes on in the
+// background.
 func (b *Bid) Release(ctx context.Context) error {
 	b.withdraw(ErrClosed)
 	if !pace.Await(ctx, b.done) {
