@@ -372,12 +372,12 @@ func (s sqlTest) sharedTable() {
 	send(s.t, first, record(1), record(2))
 	send(s.t, second, record(1))
 
-	// A restored cluster uses an index again.
-	again := record(1)
+	// A restored cluster repeats a message, and uses an index again.
+	again := record(2)
 	again.ID.Event[0]++
-	equal(s.t, send(s.t, first, again), nil)
+	equal(s.t, send(s.t, first, record(1), again), nil)
 
-	s.has("1 1 1 2")
+	s.has("1 1 2 2")
 	equal(s.t, other.dial().Committed(), record(1).ID)
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // The position has a table of its own, so that rows which the user deletes are not sent again. The
-// table of messages is read only if one of the two has gone back without the other.
+// table of messages is read only if a row is refused, or one table has gone back without the other.
 
 // position is a bridge's row in the table of positions.
 type position struct {

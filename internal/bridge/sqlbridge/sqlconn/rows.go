@@ -91,7 +91,7 @@ func (c *conn) findRefused(ctx context.Context, rows []row, outcomes []error, fa
 	if _, err := c.exec(ctx, "ROLLBACK"); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(outcomes, connector.Refused) {
+	if !slices.ContainsFunc(outcomes, connector.Finished) {
 		return failure
 	}
 	return nil
@@ -105,8 +105,7 @@ func (c *conn) bisect(ctx context.Context, rows []row, outcomes []error) error {
 		return err
 	}
 	if len(rows) == 1 {
-		outcomes[0] = &connector.Refusal{Reason: err.Error()}
-		return nil
+		return c.judge(ctx, &rows[0], &outcomes[0], err)
 	}
 
 	half := len(rows) / 2
@@ -114,4 +113,20 @@ func (c *conn) bisect(ctx context.Context, rows []row, outcomes []error) error {
 		return err
 	}
 	return c.bisect(ctx, rows[half:], outcomes[half:])
+}
+
+// judge sets the outcome of a row that has failed alone. It counts as delivered if the table has it
+// already: a cluster that has lost the end of its stream cannot find the stored position in it, and
+// repeats the messages before that.
+func (c *conn) judge(ctx context.Context, r *row, outcome *error, failure error) error {
+	stored, err := c.newestIDs(ctx, 1, "position = ? AND number = ? AND id = ?", r.position, r.number, r.id)
+	if err != nil && !hasFault(err, noPrivilege) {
+		return err
+	}
+
+	*outcome = nil
+	if len(stored) == 0 {
+		*outcome = &connector.Refusal{Reason: failure.Error()}
+	}
+	return nil
 }

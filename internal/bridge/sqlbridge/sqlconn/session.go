@@ -51,8 +51,8 @@ func (t table) quoted(mark string) string {
 	return mark + strings.ReplaceAll(string(t), ".", mark+"."+mark) + mark
 }
 
-// maxPrepared limits a session's statements. Each size of a batch has its own, and a large one takes
-// megabytes on the server.
+// maxPrepared limits a session's statements. Each size of a batch has its own, and a large one
+// takes megabytes on the server.
 const maxPrepared = 8
 
 // session is one connection to the database, which is never replaced. It is not safe for
