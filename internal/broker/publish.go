@@ -320,7 +320,7 @@ func (pub *publisher) submit(p *mqtt.Publish, direct bool, token effect.Token) e
 	if why := pub.checkTrust(); why != nil {
 		return pub.refuseForbidden(token, why)
 	}
-	pub.giveExpiry()
+	pub.giveExpiry(&token)
 
 	if admit := c.broker.config.Admit; admit != nil {
 		code, order := admit(&pub.publish.Message)

@@ -66,7 +66,7 @@ func (pub *publisher) submitAtomic(p *mqtt.Publish, token effect.Token) error {
 	if why := c.checkTrust(&pub.publish); why != nil {
 		return pub.refuseForbidden(token, why)
 	}
-	pub.giveExpiry()
+	pub.giveExpiry(&token)
 	return pub.submitChecked(p, token)
 }
 

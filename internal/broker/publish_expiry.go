@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/effect"
 )
 
 // The setting message-expiry gives an expiry interval to messages that have none. The node where a
@@ -35,7 +36,7 @@ func (c *client) giveExpiry(m *command.Message) {
 }
 
 // giveExpiry applies the rules to all messages of pub.publish.
-func (pub *publisher) giveExpiry() {
+func (pub *publisher) giveExpiry(token *effect.Token) {
 	c, p := pub.client, &pub.publish
 	if c.broker.config.Expiry.Rules() == nil {
 		return
@@ -43,7 +44,7 @@ func (pub *publisher) giveExpiry() {
 
 	in := p.Instructions
 	if in == nil {
-		c.giveExpiry(&p.Message)
+		pub.givePlainExpiry(token)
 		return
 	}
 	if in.Until.Term != 0 {
@@ -60,5 +61,22 @@ func (pub *publisher) giveExpiry() {
 	if wasBid && p.Message.HasExpiry && c.checkTrust(p) != nil {
 		p.Message.Expiry = 0
 		p.Message.HasExpiry = false
+	}
+}
+
+// givePlainExpiry applies the rules to a publish without instructions, and makes sure that it is not
+// acknowledged if a jump of the cluster's time lets it expire too soon.
+func (pub *publisher) givePlainExpiry(token *effect.Token) {
+	c, p := pub.client, &pub.publish
+	if p.Message.HasExpiry {
+		return
+	}
+	c.giveExpiry(&p.Message)
+
+	// A chain would refuse any expired message, and it would get a new interval at each attempt.
+	inChain := pub.chain != nil && pub.chain.includes
+	if p.Message.HasExpiry && !inChain {
+		p.Arrived = c.broker.Arrival(0)
+		pub.trackArrival(token)
 	}
 }

@@ -146,3 +146,51 @@ func TestNoRuleGetsABidRefused(t *testing.T) {
 		k.gateHasRefused(0)
 	})
 }
+
+func TestAJumpLosesNoMessageThatARuleCovers(t *testing.T) {
+	for _, c := range []struct {
+		version         mqtt.Version
+		qos             byte
+		refusal, answer string
+	}{
+		{mqtt.V5, 1, "PUBACK #1 80…", "PUBACK #1"},
+		{mqtt.V311, 1, "closed", "PUBACK #1"},
+		{mqtt.V311, 2, "closed", "PUBREC #1"},
+	} {
+		config := expiring(t, "a=3")
+		config.ConnectTimeout = time.Minute
+		playAgreement(t, config, func(k *kit) {
+			sub, device := k.join("sub", mqtt.V5), k.join("device", c.version, resuming)
+			sub.subscribe("a")
+			fresh := &mqtt.Publish{Topic: "a", Payload: []byte("fresh"), QoS: c.qos, PacketID: 1}
+			_ = k.stream.Do(func(*replica.Machine) { k.stream.behind -= outOfRange })
+
+			device.send(fresh)
+			device.getsUntimed(c.refusal)
+
+			device.hangUp()
+			device = k.dial("device", c.version)
+			device.connect(resuming)
+			k.run(time.Second)
+			device.getsUntimed("CONNACK …")
+
+			fresh.Dup = true
+			device.send(fresh)
+			device.gets(c.answer)
+			k.getsPayloads(sub, "fresh")
+		})
+	}
+}
+
+func TestARuleDoesNotBreakAChain(t *testing.T) {
+	playAgreement(t, expiring(t, "t=3"), func(k *kit) {
+		bridge := k.join("bridge", mqtt.V311, asBridge)
+		_ = k.stream.Do(func(*replica.Machine) { k.stream.behind -= outOfRange })
+
+		bridge.sendAtOnce(
+			&mqtt.Publish{Topic: "t", QoS: 1, PacketID: 1},
+			&mqtt.Publish{Topic: "t", QoS: 1, PacketID: 2},
+		)
+		bridge.gets("PUBACK #1", "PUBACK #2")
+	})
+}

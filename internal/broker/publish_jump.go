@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
@@ -78,7 +79,11 @@ func (j *jumpRefuser) applied(d *dispatcher, r *effect.Result) {
 
 func (j *jumpRefuser) answer(d *dispatcher, token effect.Token) {
 	c := j.client
-	c.outbox.acknowledge(token, jumpRefusal.code, c.explainAck(&jumpRefusal))
-	d.wakeLater(c)
+	if c.version == mqtt.V5 {
+		c.outbox.acknowledge(token, jumpRefusal.code, c.explainAck(&jumpRefusal))
+		d.wakeLater(c)
+	} else { // any answer would mean success
+		c.outbox.disconnect(cause.Busy, jumpRefusal.reason, mqtt.Disconnect{})
+	}
 	c.publisher.countResults(1)
 }
