@@ -35,6 +35,11 @@ func (d *DeletedRetained) Add(more DeletedRetained) {
 	d.Reason = cmp.Or(d.Reason, more.Reason)
 }
 
+// refuse counts a message that stays.
+func (d *DeletedRetained) refuse(name, why string) {
+	d.Add(DeletedRetained{Refused: 1, Reason: fmt.Sprintf("%.200q: %s", name, why)})
+}
+
 type retainedDeletion struct {
 	Body versionList `to:"25165824"`
 }
@@ -49,12 +54,19 @@ func (l *versionList) UnmarshalJSON(text []byte) error {
 // the given version. The stream decides that, so a message that was written meanwhile stays.
 func (s *Server) deleteVersions(ctx context.Context, in *retainedDeletion) (done DeletedRetained, err error) {
 	addLogField(ctx, "messages", len(in.Body))
-	packets := make([]mqtt.Publish, len(in.Body))
+	var packets []mqtt.Publish
 	for i, v := range in.Body {
-		packets[i], err = v.deletion()
-		if err != nil {
-			return done, badRequest("message %d: %v", i+1, err)
+		// An earlier release may have retained a message on what is now read as an instruction.
+		if topic.IsForm(v.Topic) {
+			done.refuse(v.Topic, "this topic is reserved; delete it alone, without a filter or an age")
+			continue
 		}
+
+		p, err := v.deletion()
+		if err != nil {
+			return DeletedRetained{}, badRequest("message %d: %v", i+1, err)
+		}
+		packets = append(packets, p)
 	}
 
 	if s.cfg.Host != nil && s.cfg.Host.Node().Level() < level.Instructions {
@@ -73,8 +85,7 @@ func (s *Server) deleteVersions(ctx context.Context, in *retainedDeletion) (done
 		case refused.Failed != "":
 			done.Changed++
 		default:
-			reason := fmt.Sprintf("%.200q: %s", packets[i].Topic, describe(publishError(failure)).Message)
-			done.Add(DeletedRetained{Refused: 1, Reason: reason})
+			done.refuse(packets[i].Topic, describe(publishError(failure)).Message)
 		}
 	}
 
@@ -86,7 +97,7 @@ func (s *Server) deleteVersions(ctx context.Context, in *retainedDeletion) (done
 // would close the connection.
 func (v *RetainedVersion) deletion() (mqtt.Publish, error) {
 	p := mqtt.Publish{Topic: v.Topic, QoS: 1, Retain: true}
-	if !topic.ValidName(v.Topic) || topic.IsForm(v.Topic) {
+	if !topic.ValidName(v.Topic) {
 		return p, errors.New("topic: want the topic of a retained message, without wildcards")
 	}
 	if _, ok := history.ParseMessageID(v.Version); !ok {

@@ -53,6 +53,7 @@ func TestOldMessagesGoAway(t *testing.T) {
 		m, _ := retainedOn(member, "new/value")
 		return !m.ExpiresAt.IsZero()
 	})
+	member.Await("the number of rules in the log", func() bool { return strings.Contains(member.Said(), "rules=1") })
 	if strings.Contains(member.Said(), "restart the node") {
 		t.Error("the node asks for a restart")
 	}
@@ -65,6 +66,15 @@ func TestOldMessagesGoAway(t *testing.T) {
 		[]admin.RetainedVersion{{Topic: listed.Topic, Version: listed.Version}})
 	if _, found := retainedOn(member, "old/replaced"); !found || !strings.Contains(string(answer), `"changed": 1`) {
 		t.Errorf("the message is there: %t; the answer is %s", found, answer)
+	}
+
+	t.Log("a reserved topic, on which an earlier release may have retained a message, stops no other deletion")
+	retain("beside")
+	listed, _ = retainedOn(member, "beside")
+	_, answer = member.Request(member.Token(), http.MethodPost, "/v1/retained/delete",
+		[]admin.RetainedVersion{{Topic: "$foxmq/first/a", Version: "1"}, {Topic: "beside", Version: listed.Version}})
+	if _, found := retainedOn(member, "beside"); found || !strings.Contains(string(answer), "delete it alone") {
+		t.Errorf("the other message is there: %t; the answer is %s", found, answer)
 	}
 
 	t.Log("a filter deletes several pages, but only when confirmed, and nothing that is too young")

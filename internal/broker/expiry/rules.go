@@ -135,6 +135,14 @@ func (all *Rules) Interval(name string) uint32 {
 	return all.list[last].seconds
 }
 
+// Len returns the number of rules.
+func (all *Rules) Len() int {
+	if all == nil {
+		return 0
+	}
+	return len(all.list)
+}
+
 // Canonical returns the rules in a form that nodes can compare, however their times are spelled.
 func (all *Rules) Canonical() (text []byte) {
 	if all == nil {

@@ -119,7 +119,7 @@ func (s *Setting) Run(ctx context.Context, changed func()) {
 		s.file.Refresh(force)
 
 		if now := s.Rules(); now != before && !slices.Equal(now.Canonical(), before.Canonical()) {
-			s.log.Info("message-expiry reloaded", zap.String("file", s.file.Path()))
+			s.log.Info("message-expiry reloaded", zap.String("file", s.file.Path()), zap.Int("rules", now.Len()))
 			changed()
 		}
 	})
