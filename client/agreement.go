@@ -160,6 +160,9 @@ func (c *Client) untilClosed(ctx context.Context, f func(context.Context) error)
 // empty if nothing is retained, and an empty payload deletes the message. The function may add
 // conditions of its own. Repeated attempts take turns, as in Transact.
 //
+// The message comes with what remains of its Expiry, so an update does not renew it. For that, let
+// change set a new Expiry, or 0: then the nodes' setting message-expiry applies again.
+//
 // Update returns the new version, or the error of change, or a *ConflictError for an added
 // condition. The change takes effect at most once. ErrUncertain means that ctx ended, or 100
 // seconds passed, before it was known whether it did.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/test/kit"
@@ -181,6 +182,27 @@ func testUpdateReturnsWhatItCannotRetry(t *testing.T, k kind) {
 	})
 	if conflict, ok := errors.AsType[*client.ConflictError](err); !ok || conflict.Condition != "1 other" {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestUpdateKeepsAnExpiryUnlessItIsCleared(t *testing.T) {
+	t.Parallel()
+	n := singlenode.StartRisen(t, func(o *foxmq.Options) { o.MessageExpiry = "a=1d" })
+	c, ctx := embedded.join(t, n, "a"), kit.Context(t)
+	expiryAfter := func(change func(*client.Message)) time.Duration {
+		_, err := c.Update(ctx, "a", func(m *client.Message) error { change(m); return increment(m) })
+		kit.Must(t, err)
+		r, err := c.Get(ctx, "a")
+		kit.Must(t, err)
+		return r.Expiry
+	}
+
+	expiryAfter(func(m *client.Message) { m.Expiry = time.Hour })
+	if kept := expiryAfter(func(*client.Message) {}); kept == 0 || kept > time.Hour {
+		t.Errorf("an update has changed the expiry to %v", kept)
+	}
+	if renewed := expiryAfter(func(m *client.Message) { m.Expiry = 0 }); renewed <= time.Hour {
+		t.Errorf("the renewed expiry is %v", renewed)
 	}
 }
 

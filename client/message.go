@@ -27,7 +27,7 @@ type Message struct {
 	Retain bool
 
 	// Expiry is how long the message may wait for its subscribers, rounded up to whole seconds; 0
-	// means no limit. In a Delivery it is the remaining time.
+	// means no limit, unless the nodes set message-expiry. In a Delivery it is the remaining time.
 	Expiry time.Duration
 
 	Text            bool       // the payload is UTF-8
