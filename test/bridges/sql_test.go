@@ -77,7 +77,7 @@ func TestSQLGetsEachMessageOnceAndInOrder(t *testing.T) {
 	}
 
 	databases.EachSQL(t, func(t *testing.T, db *databases.Server) {
-		s := start(t, 4, "--node-timeout", "3s", "--keep-stream", "1h")
+		s := start(t, 4, "--keep-stream", "1h")
 		s.bridgeInBatches(db, total/1000) // so that a backlog lasts until the fault
 
 		// Without its key, the table would take a duplicate. The new column shows the order of insertion.
