@@ -1,4 +1,5 @@
 // Encodes the packets of MQTT 5 that this client sends.
+const { writeText } = require('./platform')
 const { PACKET_TYPES, PROPERTIES, MAX_FIELD_BYTES, MAX_VARINT_BYTES, fixedFlags } = require('./wire')
 
 /**
@@ -26,7 +27,6 @@ const MAX_BYTES_PER_CHARACTER = 3 // of UTF-8, for one unit of UTF-16
 const NOTHING = new Uint8Array()
 
 const propertiesByName = new Map(PROPERTIES.map((property) => [property.name, property]))
-const utf8 = new TextEncoder()
 
 /** Most packets are put together here, since an allocation costs more than a copy. */
 const scratch = new Uint8Array(16 << 10)
@@ -89,7 +89,7 @@ class Output {
   /** @param {string} value */
   string (value) {
     this.reserve(2 + MAX_BYTES_PER_CHARACTER * value.length)
-    const { written = 0 } = utf8.encodeInto(value, this.bytes.subarray(this.length + 2))
+    const written = writeText(value, this.bytes.subarray(this.length + 2))
     this.fieldLength(written)
     this.length += written
   }

@@ -18,6 +18,7 @@ interface AbortController {
 
 interface Buffer extends Uint8Array {
   toString(encoding?: 'base64'): string
+  write(text: string): number
   equals(other: Uint8Array): boolean
 }
 

@@ -104,6 +104,7 @@ class CurrentHandler {
 const platform = {
   bytesOf: (value) => typeof value === 'string' ? encoder.encode(value) : new Uint8Array(value),
   textOf: (bytes) => decoder.decode(bytes),
+  writeText: (text, target) => encoder.encodeInto(text, target).written ?? 0,
   base64Of: (bytes) => btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')),
   byteLength: (text) => encoder.encode(text).length,
   equalBytes: (a, b) => a.length === b.length && a.every((byte, i) => byte === b[i]),

@@ -24,6 +24,15 @@ function textOf (bytes) {
   return asBuffer(bytes).toString()
 }
 
+/**
+ * Returns how many bytes it has written. Jest's environment jsdom has no TextEncoder.
+ * @param {string} text
+ * @param {Uint8Array} target
+ */
+function writeText (text, target) {
+  return asBuffer(target).write(text)
+}
+
 /** @param {Uint8Array} bytes */
 function base64Of (bytes) {
   return asBuffer(bytes).toString('base64')
@@ -106,6 +115,7 @@ const currentHandler = new AsyncLocalStorage()
 module.exports = {
   bytesOf,
   textOf,
+  writeText,
   base64Of,
   byteLength,
   equalBytes,

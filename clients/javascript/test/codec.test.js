@@ -1,5 +1,6 @@
 // The package's encoder and decoder, against mqtt-packet.
 const assert = require('node:assert/strict')
+const { execFileSync } = require('node:child_process')
 const { it } = require('node:test')
 const mqtt = require('mqtt-packet')
 const constants = require('mqtt-packet/constants')
@@ -154,4 +155,13 @@ it('reads the refusal of a server for MQTT 3', () => {
 it('refuses a field that its length cannot describe', () => {
   assert.equal(encode({ cmd: 'publish', topic: 'x'.repeat(65535) }).length, 65542)
   assert.throws(() => encode({ cmd: 'publish', topic: 'é'.repeat(32768) }), RangeError)
+})
+
+it('needs no TextEncoder in Node.js, which a test in jsdom lacks', () => {
+  const program = `
+    delete globalThis.TextEncoder
+    delete globalThis.TextDecoder
+    require('..')
+    process.stdout.write(require('../src/encode').encode({ cmd: 'publish', topic: 'é' }))`
+  assert.equal(parseByLibrary(execFileSync(process.execPath, ['-e', program], { cwd: __dirname }))[0].topic, 'é')
 })
