@@ -8,6 +8,7 @@ const net = require('node:net')
  */
 
 const MAX_PACKET_BYTES = 256 << 20
+const MAX_CONTROL_FRAME_BYTES = 127
 const NOTHING = new Uint8Array()
 
 /**
@@ -45,7 +46,10 @@ function openWebSocket (url, server, events) {
   const socket = new WebSocket(url, 'mqtt', { agent, perMessageDeflate: false, maxPayload: MAX_PACKET_BYTES })
 
   socket.on('open', () => {
-    stream.on('data', () => events.received(NOTHING)) // a part of a large message is a sign of life too
+    // A part of a large message is a sign of life too. A WebSocket's ping is none, since a proxy may have sent it.
+    stream.on('data', (data) => {
+      if (data.length > MAX_CONTROL_FRAME_BYTES) events.received(NOTHING)
+    })
     events.opened()
   })
   socket.on('message', events.received)

@@ -8,8 +8,10 @@ const os = require('node:os')
 const path = require('node:path')
 const { it } = require('node:test')
 const { promisify } = require('node:util')
+const { WebSocketServer } = require('ws')
 const { readSettings } = require('../src/settings')
-const { node, take } = require('./kit')
+const { openSocket } = require('../src/socket')
+const { node, take, until } = require('./kit')
 
 it('reads the URL of a WebSocket as a browser does', () => {
   const read = (url, options = {}) => readSettings(url, options).servers.list[0]
@@ -60,6 +62,26 @@ it('asks each address of a name for the whole URL, and keeps its query out of er
 
   assert.deepEqual(requests, [[`nodes.test:${port}`, '/a/b?key=secret', 'mqtt', undefined]])
   assert.match(errors[0], /status 404.*\/a\/b at 127\.0\.0\.2/)
+})
+
+it('takes a part of a message for a sign of life, but not the ping of a proxy', { timeout: 60000 }, async (t) => {
+  const proxy = new WebSocketServer({ host: '127.0.0.1', port: 0 })
+  t.after(() => proxy.close())
+  await once(proxy, 'listening')
+
+  const { port } = proxy.address()
+  const received = t.mock.fn()
+  const events = { opened () {}, received, failed: assert.fail, closed () {} }
+  const socket = openSocket({ url: `ws://127.0.0.1:${port}`, host: '127.0.0.1', port }, events)
+  t.after(() => socket.destroy())
+  const [peer] = await once(proxy, 'connection')
+
+  peer.ping('x'.repeat(125))
+  await once(peer, 'pong')
+  assert.equal(received.mock.callCount(), 0)
+
+  peer.send(Buffer.alloc(1000), { fin: false })
+  await until(() => received.mock.callCount() > 0)
 })
 
 it('needs the package ws only for a WebSocket', async (t) => {
