@@ -46,6 +46,10 @@ declare module 'node:dns' {
   const promises: { lookup(host: string, options: { all: true, hints: number }): Promise<{ address: string }[]> }
 }
 
+declare module 'node:os' {
+  function uptime(): number
+}
+
 declare module 'node:timers/promises' {
   function setTimeout(delay: number, value?: undefined, options?: { signal?: AbortSignal, ref?: boolean }): Promise<void>
 }

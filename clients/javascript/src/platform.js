@@ -1,6 +1,7 @@
 // Bytes, time and other basics in Node.js. For a browser, package.json puts platform.browser.js in its place.
 const { AsyncLocalStorage } = require('node:async_hooks')
 const crypto = require('node:crypto')
+const os = require('node:os')
 const timers = require('node:timers/promises')
 
 /** @typedef {{ running: boolean }} HandlerContext */
@@ -64,9 +65,31 @@ function shortHash (text) {
   return crypto.createHash('sha256').update(text).digest('hex').slice(0, 8)
 }
 
-/** Returns milliseconds, by a clock that all threads share. */
+const { hrtime } = process // a program's test may replace it later, in its own thread alone
+const SLEEP_CHECK_EVERY = 250
+
+let slept = 0
+let sleepCheckedAt = -Infinity
+
+/** Returns milliseconds, by a clock that all threads share, and that goes on while the machine sleeps. */
 function now () {
-  return Number(process.hrtime.bigint()) / 1e6
+  if (process.platform === 'linux') checkSleep()
+  return timeAwake() + slept
+}
+
+function timeAwake () {
+  return Number(hrtime.bigint()) / 1e6
+}
+
+/**
+ * On Linux, hrtime stands still during a sleep, but the uptime does not. That is too slow to read for each message, so the
+ * wall clock says when to look. Setting that clock therefore does no harm.
+ */
+function checkSleep () {
+  if (Math.abs(Date.now() - sleepCheckedAt) < SLEEP_CHECK_EVERY) return
+
+  sleepCheckedAt = Date.now()
+  slept = Math.max(1000 * os.uptime() - timeAwake(), 0)
 }
 
 /**

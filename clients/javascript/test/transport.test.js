@@ -1,5 +1,6 @@
 // A transport whose thread pauses, as that of a tab does. The test plays the clock and the node.
 const assert = require('node:assert/strict')
+const os = require('node:os')
 const { it } = require('node:test')
 const mqtt = require('mqtt-packet')
 const { Transport } = require('../src/transport')
@@ -7,11 +8,18 @@ const { Vitals } = require('../src/vitals')
 
 const PINGREQ = 0xC0
 const MESSAGE = { cmd: 'publish', topic: 'a', payload: 'x' }
+const HOUR = 3600000
+
+let wallOffset = 0
 
 /** Its connection lives for 15 s after each sign of life. */
 function connected (t) {
+  wallOffset += HOUR
   let time = 1000000
+  let slept = 0
   t.mock.method(process.hrtime, 'bigint', () => BigInt(time) * 1000000n)
+  t.mock.method(os, 'uptime', () => (time + slept) / 1000)
+  t.mock.method(Date, 'now', () => wallOffset + time + slept)
   t.mock.timers.enable({ apis: ['setTimeout'] })
 
   const vitals = new Vitals()
@@ -33,6 +41,7 @@ function connected (t) {
     vitals,
     receive,
     pause (delay) { time += delay },
+    sleep (delay) { slept += delay },
     /** It answers only the pings that were sent before the call. */
     answerPings () {
       const due = pings
@@ -73,4 +82,21 @@ it('outlasts one pause after another, if the node answers its pings', (t) => {
   pause(1000)
   receive(MESSAGE)
   assert.equal(vitals.silence, 0, 'messages count again')
+})
+
+it('counts the time for which the machine has slept', { skip: process.platform !== 'linux' }, (t) => {
+  const { vitals, receive, sleep } = connected(t)
+  sleep(14000)
+  receive(MESSAGE)
+  assert.equal(vitals.alive, true)
+  sleep(1000)
+  assert.equal(vitals.alive, false)
+})
+
+it('does not mind a wall clock that is set', (t) => {
+  const { vitals } = connected(t)
+  for (const step of [HOUR, -2 * HOUR, 3 * HOUR]) {
+    wallOffset += step
+    assert.deepEqual([vitals.alive, vitals.silence], [true, 0])
+  }
 })
