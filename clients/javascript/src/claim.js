@@ -29,12 +29,15 @@ class Claim extends Writer {
     this.connection = connection
     this.resumable = resumable
     this.released = false
+    /** The lease was about to end on this connection. No later answer takes that back. */
+    this.lapsed = false
     this.stopTimer = ignore
 
     this.controller = new AbortController()
     this.signal = this.controller.signal
     /** @type {Promise<FoxMQError>} */
     this.lost = new Promise((resolve) => this.signal.addEventListener('abort', () => resolve(this.signal.reason)))
+    this.watchLease()
   }
 
   get condition () {
@@ -42,7 +45,13 @@ class Claim extends Writer {
   }
 
   get held () {
-    return !this.signal.aborted && !this.resuming && this.connection.vitals.alive
+    if (this.timeLeft <= 0) this.lapsed = true
+    return !this.signal.aborted && !this.resuming && !this.lapsed && this.connection.vitals.alive
+  }
+
+  /** For how long nobody else can get the name, less a margin. */
+  get timeLeft () {
+    return this.parts.link.lease - STOP_MARGIN - this.connection.vitals.silence
   }
 
   get resuming () {
@@ -54,14 +63,23 @@ class Claim extends Writer {
     return !this.held && !this.released
   }
 
+  /** A page that reads a backlog keeps its connection, but cannot know whether its node still hears it. */
+  watchLease () {
+    if (!this.connection.transport.mayLag) return
+
+    this.stopTimer = after(Math.max(this.timeLeft, 0), () => {
+      if (this.held) this.watchLease()
+      else this.giveUp(this.parts.link.errorAtServer('timeout', 'the page has read no recent answer of its node'))
+    })
+  }
+
   /**
    * Waits for another connection, for as long as nobody else can get the name.
    * @param {FoxMQError} cause
    */
   suspend (cause) {
-    const left = this.parts.link.lease - STOP_MARGIN - this.connection.vitals.silence
     this.stopTimer()
-    this.stopTimer = after(Math.max(left, 0), () => this.giveUp(cause))
+    this.stopTimer = after(Math.max(this.timeLeft, 0), () => this.giveUp(cause))
   }
 
   /**
@@ -72,6 +90,8 @@ class Claim extends Writer {
     this.stopTimer()
     this.token = token
     this.connection = connection
+    this.lapsed = false
+    this.watchLease()
     this.parts.publisher.sendWaiting()
   }
 

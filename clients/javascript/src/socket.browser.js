@@ -26,6 +26,7 @@ class BrowserSocket {
    */
   constructor ({ url = '', tls }, events) {
     this.events = events
+    this.mayLag = true
     this.sent = 0
     /** @type {Fifo<{ end: number, written: () => void }>} */
     this.writes = new Fifo()

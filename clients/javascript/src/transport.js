@@ -25,7 +25,7 @@ const { Vitals } = require('./vitals')
  * @property {boolean} jobs the messages are jobs, which the program acknowledges
  * @property {boolean} shared the messages are those of a group, which the program acknowledges too
  *
- * @typedef {{ obey: (command: Command) => void, close: () => void }} Controls what a connection has of its transport
+ * @typedef {{ obey: (command: Command) => void, close: () => void, mayLag?: boolean }} Controls what a connection has of its transport
  *
  * @typedef {object} Owner what a transport has of its connection; it is never called from within a call of the controls
  * @property {(batch: { reports: Report[], bytes: number }) => void} receive
@@ -34,6 +34,7 @@ const { Vitals } = require('./vitals')
  * @typedef {object} Socket
  * @property {(bytes: Uint8Array, written?: () => void) => void} write is called only after it has opened
  * @property {() => void} destroy
+ * @property {boolean} [mayLag] a busy program delays its reads, so what it has received may be of any age
  *
  * @typedef {object} SocketEvents
  * @property {() => void} opened
@@ -87,6 +88,8 @@ class Transport {
 
     /** When the latest tick or read began. */
     this.ranAt = now()
+    /** The time of the latest sign of life. */
+    this.livedAt = -Infinity
     this.pingedAt = -Infinity
     this.probedAt = -Infinity
     this.probing = false
@@ -133,6 +136,10 @@ class Transport {
       })
       return undefined
     }
+  }
+
+  get mayLag () {
+    return this.socket?.mayLag
   }
 
   onOpened () {
@@ -238,7 +245,11 @@ class Transport {
     this.checkSilence() // what a frozen process finds in its socket is no sign of life
     this.checkPause()
     if (this.state === 'ended') return
-    if (this.state === 'ready' && !this.pingAfterPause) this.noteHeard(this.ranAt)
+    if (this.state === 'ready' && !this.pingAfterPause) {
+      // A backlog may be of any age. It keeps the connection, or it could never be read, but no claim.
+      if (this.mayLag) this.liveOn(this.ranAt)
+      else this.noteHeard(this.ranAt)
+    }
 
     try {
       this.decoder.push(data)
@@ -250,14 +261,19 @@ class Transport {
   /** @param {number} time */
   noteHeard (time) {
     this.vitals.heardAt = time
-    this.vitals.liveUntil(time + 1.5 * this.keepAlive) // well within the lease of a claim
+    this.liveOn(time)
+  }
+
+  /** @param {number} time that of a sign of life */
+  liveOn (time) {
+    this.livedAt = Math.max(this.livedAt, time)
+    this.vitals.liveUntil(this.livedAt + 1.5 * this.keepAlive) // well within the lease of a claim
   }
 
   onPingAnswered () {
     if (this.pings.size === 0) return
     const ping = this.pings.shift()
     this.taken = ping.before
-    if (!this.pingAfterPause) return
 
     // However long the answer has waited in the socket, it is younger than its ping.
     if (ping.sentAt > this.vitals.heardAt) this.noteHeard(ping.sentAt)

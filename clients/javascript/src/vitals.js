@@ -21,7 +21,7 @@ class Vitals {
     Atomics.store(this.cells, ALIVE_UNTIL, BigInt(Math.floor(time)))
   }
 
-  /** The milliseconds since the node was last heard. */
+  /** The milliseconds since the node was last heard. A message of unknown age does not count. */
   get silence () {
     return now() - this.heardAt
   }

@@ -3,6 +3,7 @@ const assert = require('node:assert/strict')
 const os = require('node:os')
 const { it } = require('node:test')
 const mqtt = require('mqtt-packet')
+const { Claim } = require('../src/claim')
 const { Transport } = require('../src/transport')
 const { Vitals } = require('../src/vitals')
 
@@ -13,7 +14,7 @@ const HOUR = 3600000
 let wallOffset = 0
 
 /** Its connection lives for 15 s after each sign of life. */
-function connected (t) {
+function connected (t, { mayLag } = {}) {
   wallOffset += HOUR
   let time = 1000000
   let slept = 0
@@ -28,7 +29,7 @@ function connected (t) {
   let pings = 0
   const transport = new Transport(dial, { receive () {} }, (_, given) => {
     events = given
-    return { write ([first]) { if (first === PINGREQ) pings++ } }
+    return { mayLag, write ([first]) { if (first === PINGREQ) pings++ } }
   })
 
   const receive = (packet) => events.received(mqtt.generate(packet, { protocolVersion: 5 }))
@@ -38,6 +39,7 @@ function connected (t) {
   assert.equal(transport.state, 'ready')
 
   return {
+    transport,
     vitals,
     receive,
     pause (delay) { time += delay },
@@ -99,4 +101,26 @@ it('does not mind a wall clock that is set', (t) => {
     wallOffset += step
     assert.deepEqual([vitals.alive, vitals.silence], [true, 0])
   }
+})
+
+it('keeps the connection of a page that reads a backlog, but a claim only while pings are answered', (t) => {
+  const { transport, vitals, receive, pause, answerPings } = connected(t, { mayLag: true })
+  const link = { lease: 23000, errorAtServer: (code, text) => new Error(text) }
+  const claims = { parts: { link, publisher: { sendWaiting () {} } }, lineFor: () => ({ passOn () {} }) }
+  const claim = new Claim({ claims, name: 'leader' }, 1, { transport, vitals }, true)
+
+  function readFor (seconds, between = () => {}) {
+    for (let i = 0; i < 4 * seconds; i++) {
+      pause(250)
+      t.mock.timers.tick(250)
+      receive(MESSAGE)
+      between()
+    }
+  }
+
+  readFor(60, answerPings)
+  readFor(18)
+  assert.equal(claim.held, true)
+  readFor(4)
+  assert.deepEqual([vitals.alive, claim.signal.reason?.code, claim.held], [true, 'claim-lost', false])
 })
