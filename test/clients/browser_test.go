@@ -54,6 +54,7 @@ func TestBrowser(t *testing.T) {
 	})
 	t.Run("a machine that sleeps", func(t *testing.T) { testSleep(b.open(t, site), server) })
 	t.Run("a short freeze", func(t *testing.T) { testShortFreeze(b.open(t, site), server) })
+	t.Run("a backlog", func(t *testing.T) { testBacklog(b.open(t, site), server) })
 	t.Run("back-pressure", func(t *testing.T) { testBackPressure(b.open(t, site), server) })
 	t.Run("a handler that stops its worker", func(t *testing.T) { testStopInHandler(b.open(t, site), server) })
 	t.Run("a hidden page", func(t *testing.T) {
@@ -91,6 +92,27 @@ func testShortFreeze(p *tab, server string) {
 
 	p.await("window.heldAtResume", "false")
 	p.await("claim.signal.aborted || claim.token > firstToken", "true") // the reconnect may overtake the closing
+}
+
+// testBacklog lets a page read packets for the length of a lease, but no answer to a ping. That is
+// what a page sees that is far behind. Each packet takes a second by the page's clock.
+func testBacklog(p *tab, server string) {
+	p.run(`
+		const client = await connect(%s, { keepAlive: 60000 })
+		const claim = await client.claim('backlog')
+
+		const PINGREQ = 0xC0
+		const { send } = WebSocket.prototype
+		WebSocket.prototype.send = function (data) {
+			if (data[0] !== PINGREQ) send.call(this, data)
+		}
+
+		const { now } = Date
+		let seconds = 0
+		Date.now = () => now() + 1000 * seconds
+		for (; claim.held && seconds < 123; seconds++) await client.publish('backlog', 'x')
+		window.held = claim.held`, server)
+	p.await("held", "false")
 }
 
 // testBackPressure awaits messages at QoS 0, which no answer holds back.

@@ -63,12 +63,12 @@ class Claim extends Writer {
     return !this.held && !this.released
   }
 
-  /** A page that reads a backlog keeps its connection, but cannot know whether its node still hears it. */
+  /** A page that reads a backlog stays connected, but cannot know if its node still hears it. */
   watchLease () {
     if (!this.connection.transport.mayLag) return
 
     this.stopTimer = after(Math.max(this.timeLeft, 0), () => {
-      if (this.held) this.watchLease()
+      if (this.timeLeft > 0 && !this.lapsed) this.watchLease()
       else this.giveUp(this.parts.link.errorAtServer('timeout', 'the page has read no recent answer of its node'))
     })
   }

@@ -71,7 +71,7 @@ const SLEEP_CHECK_EVERY = 250
 let slept = 0
 let sleepCheckedAt = -Infinity
 
-/** Returns milliseconds, by a clock that all threads share, and that goes on while the machine sleeps. */
+/** Returns milliseconds, by a clock that all threads share, and that counts a machine's sleep. */
 function now () {
   if (process.platform === 'linux') checkSleep()
   return timeAwake() + slept
@@ -82,8 +82,8 @@ function timeAwake () {
 }
 
 /**
- * On Linux, hrtime stands still during a sleep, but the uptime does not. That is too slow to read for each message, so the
- * wall clock says when to look. Setting that clock therefore does no harm.
+ * On Linux, hrtime stands still during a sleep, but the uptime does not. That is too slow to read
+ * for each message, so the wall clock says when to look. Setting that clock does no harm.
  */
 function checkSleep () {
   if (Math.abs(Date.now() - sleepCheckedAt) < SLEEP_CHECK_EVERY) return

@@ -46,7 +46,7 @@ function openWebSocket (url, server, events) {
   const socket = new WebSocket(url, 'mqtt', { agent, perMessageDeflate: false, maxPayload: MAX_PACKET_BYTES })
 
   socket.on('open', () => {
-    // A part of a large message is a sign of life too. A WebSocket's ping is none, since a proxy may have sent it.
+    // A part of a large message is a sign of life too. A ping is none: a proxy may have sent it.
     stream.on('data', (data) => {
       if (data.length > MAX_CONTROL_FRAME_BYTES) events.received(NOTHING)
     })

@@ -25,7 +25,10 @@ const { Vitals } = require('./vitals')
  * @property {boolean} jobs the messages are jobs, which the program acknowledges
  * @property {boolean} shared the messages are those of a group, which the program acknowledges too
  *
- * @typedef {{ obey: (command: Command) => void, close: () => void, mayLag?: boolean }} Controls what a connection has of its transport
+ * @typedef {object} Controls what a connection has of its transport
+ * @property {(command: Command) => void} obey
+ * @property {() => void} close
+ * @property {boolean} [mayLag] as its socket says
  *
  * @typedef {object} Owner what a transport has of its connection; it is never called from within a call of the controls
  * @property {(batch: { reports: Report[], bytes: number }) => void} receive
@@ -34,7 +37,7 @@ const { Vitals } = require('./vitals')
  * @typedef {object} Socket
  * @property {(bytes: Uint8Array, written?: () => void) => void} write is called only after it has opened
  * @property {() => void} destroy
- * @property {boolean} [mayLag] a busy program delays its reads, so what it has received may be of any age
+ * @property {boolean} [mayLag] a busy program delays the reads, so their data may be of any age
  *
  * @typedef {object} SocketEvents
  * @property {() => void} opened
@@ -246,7 +249,7 @@ class Transport {
     this.checkPause()
     if (this.state === 'ended') return
     if (this.state === 'ready' && !this.pingAfterPause) {
-      // A backlog may be of any age. It keeps the connection, or it could never be read, but no claim.
+      // A backlog keeps the connection, so that it can be read to its end. It keeps no claim.
       if (this.mayLag) this.liveOn(this.ranAt)
       else this.noteHeard(this.ranAt)
     }
