@@ -126,6 +126,12 @@ func (b browser) open(t *testing.T, url string) *tab {
 	return &tab{t: t, ctx: ctx, close: closeTab}
 }
 
+// visit loads a new page for a subtest, which costs far less than a new tab.
+func (p *tab) visit(t *testing.T, url string) *tab {
+	kit.Must(t, chromedp.Do(p.ctx, chromedp.Navigate(url)))
+	return &tab{t: t, ctx: p.ctx, close: p.close}
+}
+
 // try runs the body of an async function, and returns its result as a text. Each %s is a value.
 func (p *tab) try(format string, values ...any) (string, error) {
 	literals := make([]any, len(values))

@@ -34,6 +34,7 @@ func TestBrowser(t *testing.T) {
 	b := startBrowser(t, trusting(secureSite.Certificate()),
 		chromedp.Flag("disable-background-timer-throttling", false),
 		chromedp.Flag("enable-features", "IntensiveWakeUpThrottling:grace_period_seconds/1"))
+	p := b.open(t, site)
 
 	t.Run("errors", func(t *testing.T) {
 		otherSite := strings.Replace(site, chromium.Host, "127.0.0.1", 1)
@@ -44,7 +45,7 @@ func TestBrowser(t *testing.T) {
 			{otherSite, server, "", "--websockets-origins allows " + otherSite},
 			{secureSite.URL, strings.Replace(server, "127.0.0.1", chromium.Host, 1), "", "insecure WebSocket"},
 		} {
-			got := b.open(t, test.site).run(`return new Promise((resolve) => {
+			got := p.visit(t, test.site).run(`return new Promise((resolve) => {
 				connect(%s, { onStatus: ({ error }) => resolve(error), `+test.options+` }).catch(resolve)
 			})`, test.server)
 			if !strings.Contains(got, test.want) {
@@ -52,16 +53,18 @@ func TestBrowser(t *testing.T) {
 			}
 		}
 	})
-	t.Run("a machine that sleeps", func(t *testing.T) { testSleep(b.open(t, site), server) })
-	t.Run("a short freeze", func(t *testing.T) { testShortFreeze(b.open(t, site), server) })
-	t.Run("a backlog", func(t *testing.T) { testBacklog(b.open(t, site), server) })
-	t.Run("back-pressure", func(t *testing.T) { testBackPressure(b.open(t, site), server) })
-	t.Run("a handler that stops its worker", func(t *testing.T) { testStopInHandler(b.open(t, site), server) })
+	t.Run("a machine that sleeps", func(t *testing.T) { testSleep(p.visit(t, site), server) })
+	t.Run("a backlog", func(t *testing.T) { testBacklog(p.visit(t, site), server) })
+	t.Run("back-pressure", func(t *testing.T) { testBackPressure(p.visit(t, site), server) })
+	t.Run("a handler that stops its worker", func(t *testing.T) { testStopInHandler(p.visit(t, site), server) })
+
+	// These come last, since a freeze hides the tab for good.
+	t.Run("a short freeze", func(t *testing.T) { testShortFreeze(p.visit(t, site), server) })
 	t.Run("a hidden page", func(t *testing.T) {
 		if os.Getenv("FOXMQ_LONG") == "" {
 			t.Skip("it waits for 20 s; set FOXMQ_LONG")
 		}
-		testHidden(b.open(t, site), server)
+		testHidden(p.visit(t, site), server)
 	})
 }
 
