@@ -56,6 +56,14 @@ func (c *confirmed) add(r *connector.Record, position connector.RecordID, rules 
 	}
 }
 
+// moveIfCopy makes c describe the given store, if that has a position which the bridge has written
+// to the known one. It is then a replica or a backup of that.
+func (c *confirmed) moveIfCopy(store string, position connector.RecordID) {
+	if c.Store != "" && position != (connector.RecordID{}) && position.Index >= c.First {
+		c.Store = store
+	}
+}
+
 // confirmations is an owner's copy of confirmed. It is safe for concurrent use.
 type confirmations struct {
 	mu    sync.Mutex

@@ -103,10 +103,13 @@ func (o *owner) recordAt(id connector.RecordID) (*connector.Record, error) {
 
 // rewindIfBehind compares what the remote system has now with what it has confirmed.
 func (o *owner) rewindIfBehind(ctx context.Context, conn connector.Conn, present confirmed) error {
-	known := o.confirmations.get()
+	store := fmt.Sprintf("%.8x", sha256.Sum256([]byte(o.cfg.Cluster+o.plan.Traits.Store)))
+	if o.plan.Traits.Moves {
+		o.confirmations.update(func(c *confirmed) { c.moveIfCopy(store, present.Position) })
+	}
 
 	// A store that the operator has exchanged gets only the backlog.
-	store := fmt.Sprintf("%.8x", sha256.Sum256([]byte(o.cfg.Cluster+o.plan.Traits.Store)))
+	known := o.confirmations.get()
 	if known.Store != store {
 		present.Store = store
 		present.First, _ = o.window.progress()

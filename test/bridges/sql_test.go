@@ -168,6 +168,23 @@ func TestSQLFromABackupGetsWhatItLacks(t *testing.T) {
 		db.Run("TRUNCATE messages; DELETE FROM messages_position")
 		s.awaitRows(db, "1", "2", "3", "4", "5", "6")
 
+		// The backup has another address, as has a replica after a failover.
+		s.run("", "pause", "b")
+		db.Run(all)
+		s.apply(sqlConfig, 1000, db.Type, strings.Replace(db.Addr, "127.0.0.1", "localhost", 1))
+		s.run("", "resume", "b")
+		s.say("out/a", "7")
+		s.awaitRows(db, "1", "2", "3", "4", "5", "6", "7")
+
+		// A new database gets only new messages.
+		s.awaitPosition()
+		s.run("", "pause", "b")
+		db.Run("DROP TABLE messages, messages_position")
+		s.apply(sqlConfig, 1000, db.Type, db.Addr)
+		s.run("", "resume", "b")
+		s.say("out/a", "8")
+		s.awaitRows(db, "8")
+
 		if b := s.awaitPosition(); b.Lost != nil || b.Refused > 0 {
 			t.Errorf("the bridge has lost or refused messages: %+v", b)
 		}

@@ -101,6 +101,9 @@ type Traits struct {
 	// Store names the place where the position is stored, with Commits. A store with another name is
 	// not expected to have what was sent before.
 	Store string
+	// Moves makes an exception for a store that has a position of the previous one, such as a
+	// replica or a backup on another server. That one is sent what it lacks.
+	Moves bool
 	// EndsLoops says that the bridge never receives back a message that it has sent, so its rules
 	// need no check for loops.
 	EndsLoops bool

@@ -48,6 +48,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		Encrypted: s.Encrypts(s.TLS, s.Server),
 		Commits:   true,
 		Store:     fmt.Sprintf("sql %s %s %s", s.Address(), s.Database, s.MessageTable()),
+		Moves:     true,
 		EndsLoops: true,
 		Watches:   true,
 	}
