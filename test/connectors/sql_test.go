@@ -38,6 +38,8 @@ func TestSQL(t *testing.T) {
 			"a batch may exceed a statement":         sqlTest.largeBatches,
 			"a refused row spares the others":        sqlTest.refusedRows,
 			"a fault of the table refuses no row":    sqlTest.faultyTable,
+			"no encoding changes or stops a row":     sqlTest.otherEncoding,
+			"MySQL's errors refuse one row":          sqlTest.errorsOfMySQL,
 			"a new owner shuts out the old":          sqlTest.fencing,
 			"a frozen owner blocks only for a while": sqlTest.frozenOwner,
 			"the position is committed with rows":    sqlTest.deathAtEachWrite,
@@ -189,11 +191,14 @@ func (s sqlTest) faultyTable() {
 		faults[`CREATE OR REPLACE FUNCTION fill() RETURNS trigger AS $$ BEGIN RAISE disk_full; END $$ LANGUAGE plpgsql;
 			CREATE TRIGGER fill BEFORE INSERT ON messages EXECUTE FUNCTION fill()`] = "out of space"
 		faults["ALTER TABLE messages_position DROP CONSTRAINT messages_position_pkey"] = "the table is not as in"
+		faults["ALTER TABLE messages ADD n smallserial; SELECT setval('messages_n_seq', 32767)"] = "its maximum"
+		faults["ALTER TABLE messages SET UNLOGGED"] = "SET LOGGED"
 	} else {
 		faults["ALTER TABLE messages PARTITION BY LIST (position) (PARTITION p VALUES IN (0))"] = "no partition"
 		faults[`CREATE TRIGGER fill BEFORE INSERT ON messages FOR EACH ROW
 			SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1114`] = "out of space"
 		faults["ALTER TABLE messages_position ENGINE MyISAM"] = "has no transactions"
+		faults["ALTER TABLE messages ADD n tinyint AUTO_INCREMENT UNIQUE, AUTO_INCREMENT 128"] = "its maximum"
 	}
 
 	for change, want := range faults {
@@ -207,6 +212,39 @@ func (s sqlTest) faultyTable() {
 	defer s.Run(s.Choose("SET default_transaction_read_only = off; ALTER DATABASE mqtt RESET ALL",
 		"SET GLOBAL read_only = 0"))
 	fails(s.t, s.attempt(), "read-only; set server")
+}
+
+// Only PostgreSQL has one encoding for all tables of a database.
+func (s sqlTest) otherEncoding() {
+	s.Run("CREATE DATABASE legacy " + s.Choose("ENCODING 'SQL_ASCII' TEMPLATE template0",
+		"CHARACTER SET latin1; GRANT ALL ON legacy.* TO foxmq"))
+	s.set(`database = "legacy"`)
+	if s.Type == "postgresql" {
+		fails(s.t, s.attempt(), "the encoding SQL_ASCII; create one with")
+		return
+	}
+
+	r := record(1)
+	r.Topic, r.Payload = "🦊", []byte(`"🦊\u00e9"`)
+	equal(s.t, send(s.t, s.dial(), r), nil)
+	equal(s.t, s.Query("SELECT topic, JSON_UNQUOTE(payload_json) FROM legacy.messages"), []string{"🦊\t🦊é"})
+}
+
+// A trigger stands in for MySQL: it fails with the error whose number is the row's position.
+func (s sqlTest) errorsOfMySQL() {
+	if s.Type == "postgresql" {
+		return
+	}
+
+	s.dial().Close()
+	s.Run(`DELIMITER //
+		CREATE TRIGGER refuse BEFORE INSERT ON messages FOR EACH ROW BEGIN
+			DECLARE code int DEFAULT NEW.position;
+			IF code > 1000 THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = code; END IF;
+		END //`)
+	refused := send(s.t, s.dial(), record(1), record(1301), record(3751), record(3819), record(3988))
+	equal(s.t, refused, []uint64{1301, 3751, 3819, 3988})
+	s.has("1")
 }
 
 func (s sqlTest) fencing() {
@@ -224,6 +262,8 @@ func (s sqlTest) fencing() {
 // The old owner freezes just before its COMMIT, with all its locks. A relay stands in for that,
 // since a connection in this process would close itself at its timeout.
 func (s sqlTest) frozenOwner() {
+	s.dial().Close() // on a busy machine, creating the tables may outlast the short timeout
+
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	kit.Must(s.t, err)
 	defer listener.Close()
@@ -456,4 +496,12 @@ func TestPostgreSQLIgnoresTheEnvironmentAndShowsItsCertificate(t *testing.T) {
 	fails(t, s.attempt(), "certificate")
 	s.set(`cert-file = "cert"; key-file = "key"`)
 	kit.Must(t, s.attempt())
+
+	// The driver always looks up a service, but the bridge uses nothing of it.
+	s.file("services", "[other]\ndbname=postgres\nsslcert=absent\noptions=-c default_transaction_read_only=on\n")
+	t.Setenv("PGSERVICEFILE", filepath.Join(s.Dir, "services"))
+	t.Setenv("PGSERVICE", "other")
+	kit.Must(t, s.attempt())
+	t.Setenv("PGSERVICE", "absent")
+	fails(t, s.attempt(), "unset PGSERVICE")
 }

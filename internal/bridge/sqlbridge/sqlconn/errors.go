@@ -18,6 +18,7 @@ const (
 	noPrivilege fault = "the user lacks a privilege; grant those in docs/reference/bridges.md#sql"
 	wrongTable  fault = "the table is not as in docs/reference/bridges.md#sql; correct it, or set another table"
 	noPartition fault = "the table has no partition for a row; add one"
+	noNumbers   fault = "a column that counts the rows has reached its maximum; make it a bigint"
 	readOnly    fault = "the database is read-only; set server to the primary"
 	noSpace     fault = "the database is out of space; free some"
 )

@@ -177,9 +177,12 @@ func (*mySQL) jsonLimits() jsonLimits { return jsonLimits{depth: 31, zeroByte: t
 // mySQLFaults is indexed by the error's number.
 var mySQLFaults = map[uint16]fault{
 	1265: badRow, // a value would be cut
+	1301: badRow, // MySQL's own form of a JSON value exceeds max_allowed_packet
 	1366: badRow, // a value does not fit the column's type or character set
 	1644: badRow, // a trigger's SIGNAL
+	3751: badRow, // a value would be cut in MySQL's index on an expression
 	3819: badRow, // a CHECK constraint, in MySQL
+	3988: badRow, // a parameter does not fit the column's character set, in MySQL
 	1044: badLogin,
 	1045: badLogin,
 	1049: badLogin, // no such database
@@ -188,6 +191,8 @@ var mySQLFaults = map[uint16]fault{
 	1054: wrongTable, // no such column
 	1364: wrongTable, // the user's own column needs a value
 	1526: noPartition,
+	167:  noNumbers, // in MariaDB
+	1467: noNumbers,
 	1290: readOnly,
 	1792: readOnly,
 	1836: readOnly,

@@ -3,6 +3,7 @@
 package sqlconn
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -29,8 +30,8 @@ const pinnedOptions = "sslrootcert='' sslcertmode=allow sslnegotiation=postgres 
 
 func (*postgreSQL) connector(server sqlconfig.Server, dial dialer) (driver.Connector, error) {
 	config, err := server.PostgreSQL(pinnedOptions)
-	if err != nil {
-		return nil, err
+	if err != nil { // no option can turn off this variable
+		return nil, fmt.Errorf("unset PGSERVICE in the node's environment: %w", cmp.Or(errors.Unwrap(err), err))
 	}
 
 	config.RuntimeParams["client_encoding"] = "UTF8"
@@ -41,7 +42,15 @@ func (*postgreSQL) connector(server sqlconfig.Server, dial dialer) (driver.Conne
 	return stdlib.GetConnector(*config), nil
 }
 
-func (*postgreSQL) configure(context.Context) error { return nil }
+// configure refuses other encodings, in which a payload such as "\u00e9" makes the INSERT fail.
+func (p *postgreSQL) configure(ctx context.Context) error {
+	values, err := p.query(ctx, "SHOW server_encoding")
+	if encoding := strings.Join(values, ""); err == nil && encoding != "UTF8" {
+		return fmt.Errorf("the database has the encoding %s; create one with ENCODING 'UTF8' TEMPLATE template0",
+			encoding)
+	}
+	return err
+}
 
 // begin also turns off deferred constraints, whose failure at COMMIT would not show the row.
 func (p *postgreSQL) begin(ctx context.Context) error {
@@ -50,9 +59,19 @@ func (p *postgreSQL) begin(ctx context.Context) error {
 	return err
 }
 
+// identify also refuses a table whose rows would vanish while the position stays.
 func (p *postgreSQL) identify(ctx context.Context, t table) (string, error) {
-	values, err := p.query(ctx, "SELECT to_regclass(?)::oid::text", p.quote(t))
-	return strings.Join(values, ""), err
+	values, err := p.query(ctx, "SELECT oid::text, relpersistence::text FROM pg_class WHERE oid = to_regclass(?)",
+		p.quote(t))
+	if err != nil || len(values) == 0 {
+		return "", err
+	}
+
+	oid, persistence := values[0], values[1]
+	if persistence == "u" {
+		return "", fmt.Errorf("table %s: a crash empties an unlogged table; alter it with SET LOGGED", t)
+	}
+	return oid, nil
 }
 
 // createMessages returns two statements, which run in one transaction.
@@ -141,6 +160,7 @@ var postgreSQLFaults = map[string]fault{
 	"54":    badRow, // program limit exceeded
 	"P0001": badRow, // a trigger's RAISE
 	"P0004": badRow, // a trigger's ASSERT
+	"2200H": noNumbers,
 	"28":    badLogin,
 	"3D000": badLogin, // no such database
 	"42501": noPrivilege,
