@@ -3,6 +3,9 @@
 /** Browsers blur both clocks, by up to 100 ms. */
 const CLOCK_JITTER = 250
 
+/** For so long, streams and workers may keep the event loop waiting. */
+const TIME_SLICE = 10
+
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true }) // which keeps it, as Node.js does
 
@@ -26,6 +29,8 @@ function now () {
 let channel
 /** @type {Promise<void> | undefined} */
 let turn
+/** @type {number | undefined} */
+let sliceBegan
 
 /** Unlike a timer, a message is not delayed in a hidden page. */
 function nextTurn () {
@@ -35,11 +40,19 @@ function nextTurn () {
   turn = turn ?? new Promise((resolve) => {
     port1.onmessage = () => {
       turn = undefined
+      sliceBegan = undefined
       resolve()
     }
     port2.postMessage(undefined)
   })
   return turn
+}
+
+/** The first call after a turn begins a time slice. */
+function mustGiveWay () {
+  sliceBegan = sliceBegan ?? performance.now()
+  nextTurn() // ends the slice
+  return performance.now() - sliceBegan > TIME_SLICE
 }
 
 /**
@@ -114,6 +127,7 @@ const platform = {
   startTimer,
   sleep: (delay) => new Promise((resolve) => startTimer(delay, resolve)),
   nextTurn,
+  mustGiveWay,
   sharedMemory: (size) => new ArrayBuffer(size),
   emitWarning: (text) => console.warn(`FoxMQWarning: ${text}`),
   currentHandler: new CurrentHandler()

@@ -119,6 +119,15 @@ function nextTurn () {
 }
 
 /**
+ * Reports whether the sockets need a turn of the event loop before the program gets more work.
+ * In Node.js they have a thread of their own.
+ * @returns {boolean}
+ */
+function mustGiveWay () {
+  return false
+}
+
+/**
  * Returns memory that a transport can share with its connection.
  * @param {number} size
  * @returns {ArrayBufferLike}
@@ -148,6 +157,7 @@ module.exports = {
   startTimer,
   sleep,
   nextTurn,
+  mustGiveWay,
   sharedMemory,
   emitWarning,
   currentHandler

@@ -2,6 +2,7 @@
 const check = require('./check')
 const { hasCode } = require('./errors')
 const { Fifo } = require('./fifo')
+const { mustGiveWay, nextTurn } = require('./platform')
 const { Deferred, onAbort } = require('./waiting')
 
 const MAX_BUFFERED_BYTES = 64 << 20
@@ -95,6 +96,9 @@ class Stream {
   async next (options = {}) {
     check.options(options)
     const { timeout = Infinity, signal } = options
+
+    // A loop over buffered items would never return to the event loop.
+    while (mustGiveWay()) await nextTurn()
 
     let value = signal?.aborted ? undefined : this.take()
     try {

@@ -6,7 +6,7 @@ const { FAILURE, INVALID_FILTER, hasCode, wrap } = require('./errors')
 const { Fifo } = require('./fifo')
 const { Link } = require('./link')
 const { Message } = require('./message')
-const { currentHandler, nextTurn, sleep } = require('./platform')
+const { currentHandler, mustGiveWay, nextTurn, sleep } = require('./platform')
 const { Deferred, ignore, onAbort } = require('./waiting')
 
 /**
@@ -337,7 +337,8 @@ class Worker {
     this.running.set(key, delivery)
 
     // Let the caller of work get its worker, and the connection its other packets, before a handler blocks.
-    await nextTurn()
+    do await nextTurn()
+    while (mustGiveWay())
 
     // While another handler has blocked, the job may have returned to the queue.
     const latest = this.running.get(key) ?? delivery
