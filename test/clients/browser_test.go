@@ -42,8 +42,9 @@ func TestBrowser(t *testing.T) {
 			{site, node.MQTT, "", "TypeError: a browser cannot reach"},
 			{site, "wss://" + node.SecureWebSockets, "tls: { ca: 'x' }", "TypeError: a page cannot set the option tls"},
 			{site, "wss://" + node.SecureWebSockets, "", "a certificate that the browser trusts"},
+			{site, "ws://" + strings.TrimPrefix(site, "http://") + "/wrong", "", "the path"},
 			{otherSite, server, "", "--websockets-origins allows " + otherSite},
-			{secureSite.URL, strings.Replace(server, "127.0.0.1", chromium.Host, 1), "", "insecure WebSocket"},
+			{secureSite.URL, strings.Replace(server, "127.0.0.1", chromium.Host, 1), "", "use wss://"},
 		} {
 			got := p.visit(t, test.site).run(`return new Promise((resolve) => {
 				connect(%s, { onStatus: ({ error }) => resolve(error), `+test.options+` }).catch(resolve)
@@ -55,6 +56,7 @@ func TestBrowser(t *testing.T) {
 	})
 	t.Run("a machine that sleeps", func(t *testing.T) { testSleep(p.visit(t, site), server) })
 	t.Run("a backlog", func(t *testing.T) { testBacklog(p.visit(t, site), server) })
+	t.Run("slow loops", func(t *testing.T) { testSlowLoops(p.visit(t, site), server) })
 	t.Run("back-pressure", func(t *testing.T) { testBackPressure(p.visit(t, site), server) })
 	t.Run("a handler that stops its worker", func(t *testing.T) { testStopInHandler(p.visit(t, site), server) })
 
@@ -79,8 +81,10 @@ func testSleep(p *tab, server string) {
 		Date.now = () => now() - 3600000
 		window.seen = [isSecureContext, claim.held]
 		Date.now = now
-		seen.push(claim.held, (await claim.lost).code, (await client.claim('sleep')).held)`, server)
+		seen.push(claim.held, (await claim.lost).code, (await client.claim('sleep')).held)
+		window.cause = (await claim.lost).message`, server)
 	p.await("seen", "false,true,false,claim-lost,true")
+	p.await("cause.includes('the page was blocked or asleep') || cause", "true")
 }
 
 // testShortFreeze ends long before the lease. But Chromium closes the sockets of a page that it
@@ -116,6 +120,38 @@ func testBacklog(p *tab, server string) {
 		for (; claim.held && seconds < 123; seconds++) await client.publish('backlog', 'x')
 		window.held = claim.held`, server)
 	p.await("held", "false")
+}
+
+// testSlowLoops counts the slow items that a page handles without a turn of its event loop: those
+// of a stream's buffer, and then jobs that may all run at once.
+func testSlowLoops(p *tab, server string) {
+	p.run(`
+		const client = await connect(%s, { keepAlive: 60000 })
+		const count = 12
+		const publishAll = (prefix) =>
+			Promise.all(Array.from({ length: count }, (_, i) => client.publish(prefix + i, 'x', { retain: true })))
+
+		let handled = 0
+		let inRow = 0
+		window.mostInRow = 0
+		const { port1, port2 } = new MessageChannel()
+		port1.onmessage = () => { inRow = 0 }
+		function handle () {
+			port2.postMessage('')
+			mostInRow = Math.max(mostInRow, ++inRow)
+			for (const end = performance.now() + 20; performance.now() < end;);
+			return ++handled
+		}
+
+		await publishAll('slow/value/')
+		for await (const _ of await client.watch('slow/value/+')) if (handle() === count) break
+
+		await (await client.work('slow', handle, { filter: 'slow/job/+' })).stop()
+		await publishAll('slow/job/')
+		await new Promise((resolve) => {
+			client.work('slow', () => handle() === 2 * count && resolve(), { concurrency: count })
+		})`, server)
+	p.await("mostInRow <= 4 || mostInRow", "true")
 }
 
 // testBackPressure awaits messages at QoS 0, which no answer holds back.

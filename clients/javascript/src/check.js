@@ -35,7 +35,20 @@ function filter (value) {
  */
 function payload (value, name = 'the payload') {
   if (typeof value === 'string' || value instanceof Uint8Array) return bytesOf(value)
-  throw new TypeError(`${name} must be a string or a Uint8Array, not ${kindOf(value)}; use String or JSON.stringify`)
+  throw new TypeError(`${name} must be a string or a Uint8Array, not ${kindOf(value)}; use ${conversionOf(value)}`)
+}
+
+/**
+ * Names the way to a payload. String and JSON.stringify would destroy binary data.
+ * @param {unknown} value
+ */
+function conversionOf (value) {
+  if (ArrayBuffer.isView(value)) return 'new Uint8Array(view.buffer, view.byteOffset, view.byteLength)'
+
+  const tag = Object(value)[Symbol.toStringTag] // unlike a class, it is the same in each frame of a page
+  if (tag === 'ArrayBuffer' || tag === 'SharedArrayBuffer') return 'new Uint8Array(buffer)'
+  if (tag === 'Blob' || tag === 'File') return 'new Uint8Array(await blob.arrayBuffer())'
+  return 'String or JSON.stringify'
 }
 
 /**

@@ -86,9 +86,9 @@ class Connection {
     }
   }
 
-  /** @param {Error} [crash] */
-  onSocketClosed (crash) {
-    this.end(new FoxMQError('disconnected', `the network thread has failed: ${crash}`, { server: this.server }))
+  /** @param {import('./transport').Ending} crash */
+  onSocketClosed ({ code, text } = { code: 'disconnected', text: 'the network thread has failed' }) {
+    this.end(new FoxMQError(code, text, { server: this.server }))
     this.socketClosed.resolve()
   }
 

@@ -5,8 +5,8 @@ const { MessageChannel, Worker } = require('node:worker_threads')
 
 /** @type {Worker | undefined} */
 let thread
-/** @type {Error | undefined} */
-let threadError
+/** @type {import('./transport').Ending | undefined} */
+let crash
 
 /**
  * Starts a transport in the thread that owns all sockets.
@@ -20,15 +20,28 @@ function startTransport (dial, owner) {
     thread.unref() // only open connections keep the process alive
     thread.on('error', (error) => {
       thread = undefined
-      threadError = error
+      crash = explainCrash(error)
     })
   }
 
   const { port1: port, port2 } = new MessageChannel()
   thread.postMessage({ dial, port: port2 }, [port2])
   port.on('message', owner.receive)
-  port.on('close', () => owner.closed(threadError))
+  port.on('close', () => owner.closed(crash))
   return { obey: (command) => port.postMessage(command), close: () => port.close() }
+}
+
+/**
+ * @param {Error & { code?: string }} error
+ * @returns {import('./transport').Ending}
+ */
+function explainCrash (error) {
+  const lacksFile = error.code?.endsWith('MODULE_NOT_FOUND')
+  if (!lacksFile) return { code: 'disconnected', text: `the network thread has failed: ${error}` }
+
+  const [cause] = error.message.split('\n')
+  const remedy = "exclude the package from a bundle for Node.js, as with esbuild's --external:foxmq"
+  return { code: 'refused', text: `the network thread cannot start: ${cause}; ${remedy}` }
 }
 
 /**

@@ -58,6 +58,7 @@ declare module 'node:net' {
   type SocketError = Error & { code?: string, reason?: string }
   interface Socket {
     authorizationError?: unknown
+    bytesRead: number
     on(event: 'data', listener: (data: Buffer) => void): void
     on(event: 'error', listener: (error: SocketError) => void): void
     on(event: 'close' | 'connect', listener: () => void): void

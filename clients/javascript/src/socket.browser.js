@@ -33,7 +33,7 @@ class BrowserSocket {
     this.polling = false
     this.lifetime = new AbortController()
 
-    this.socket = new WebSocket(url, 'mqtt') // throws for ws:// in a page from https://
+    this.socket = openWebSocket(url, Boolean(tls))
     this.socket.binaryType = 'arraybuffer'
     this.socket.onerror = () => events.failed(likelyCauses(Boolean(tls)))
     this.socket.onclose = () => this.destroy()
@@ -85,10 +85,34 @@ class BrowserSocket {
   }
 }
 
+/**
+ * @param {string} url
+ * @param {boolean} secure
+ */
+function openWebSocket (url, secure) {
+  try {
+    return new WebSocket(url, 'mqtt')
+  } catch (cause) {
+    if (!isMixedContent(secure)) throw cause
+    const remedy = 'use wss://, and give the node --secure-websockets'
+    throw new Error(`the browser allows no ws:// in a page from https://; ${remedy}`, { cause })
+  }
+}
+
+/**
+ * A browser may allow it, as for loopback, or refuse it at once, or let the handshake fail.
+ * @param {boolean} secure
+ */
+function isMixedContent (secure) {
+  return !secure && self.origin.startsWith('https:')
+}
+
 /** @param {boolean} secure */
 function likelyCauses (secure) {
   const listener = secure ? '--secure-websockets on this port, with a certificate that the browser trusts' : '--websockets on this port'
-  return `the WebSocket has not opened, and only the browser's console says why; check that the node runs ${listener}, ` +
+  const scheme = isMixedContent(secure) ? 'use wss:// in a page from https://, or ' : ''
+  return `the WebSocket has not opened, and only the browser's console says why; ${scheme}` +
+    `check that the node runs ${listener}, that the path is right if there is a proxy, ` +
     `that --websockets-origins allows ${self.origin}, and that the page's Content-Security-Policy allows the URL`
 }
 

@@ -4,12 +4,17 @@ const net = require('node:net')
 /**
  * @typedef {import('./servers').Target} Target
  * @typedef {import('./transport').Socket} Socket
+ * @typedef {import('node:net').SocketError} SocketError
  * @typedef {import('./transport').SocketEvents} SocketEvents
  */
 
 const MAX_PACKET_BYTES = 256 << 20
 const MAX_CONTROL_FRAME_BYTES = 127
 const NOTHING = new Uint8Array()
+
+// What a handshake meets on the port of another protocol: no TLS, a hang-up, or no HTTP.
+const NO_TLS = /wrong version number|packet length too long/
+const NO_HANDSHAKE = /^(ECONNRESET|EPIPE|HPE_)/
 
 /**
  * @param {Target} server
@@ -22,7 +27,10 @@ function openSocket (server, events) {
   const stream = openStream(server)
   stream.on('connect', events.opened)
   stream.on('data', events.received)
-  stream.on('error', (error) => reportError(error, stream, events))
+  stream.on('error', (error) => {
+    const text = stream.bytesRead > 0 ? textOf(error) : explainHandshake(error, server)
+    reportError(error, text, stream, events)
+  })
   stream.on('close', events.closed)
   return {
     write: (bytes, written) => stream.write(bytes, onSuccess(written)),
@@ -45,7 +53,10 @@ function openWebSocket (url, server, events) {
   const agent = Object.assign(new Agent(), { createConnection: () => stream })
   const socket = new WebSocket(url, 'mqtt', { agent, perMessageDeflate: false, maxPayload: MAX_PACKET_BYTES })
 
+  let hasOpened = false
   socket.on('open', () => {
+    hasOpened = true
+
     // A part of a large message is a sign of life too. A ping is none: a proxy may have sent it.
     stream.on('data', (data) => {
       if (data.length > MAX_CONTROL_FRAME_BYTES) events.received(NOTHING)
@@ -56,7 +67,10 @@ function openWebSocket (url, server, events) {
   socket.on('unexpected-response', (_, { statusCode }) => {
     events.failed(`the server answers the request for a WebSocket with status ${statusCode}; check the port and the path`)
   })
-  socket.on('error', (error) => reportError(error, stream, events))
+  socket.on('error', (error) => {
+    const text = hasOpened ? textOf(error) : explainHandshake(error, server)
+    reportError(error, text, stream, events)
+  })
   socket.on('close', events.closed)
   return {
     write: (bytes, written) => socket.send(bytes, onSuccess(written)),
@@ -84,13 +98,33 @@ function openStream ({ host, address = host, port, tls }) {
   return require('node:tls').connect({ ...tls, servername, host: address, port }).setNoDelay()
 }
 
+/** @param {SocketError} error */
+function textOf (error) {
+  return error.reason || error.message.trim() || `${error.code}`
+}
+
 /**
- * @param {import('node:net').SocketError} error
+ * Adds the remedy if the scheme may not fit the port.
+ * @param {SocketError} error
+ * @param {Target} server
+ */
+function explainHandshake (error, { url, tls }) {
+  const lacksTls = NO_TLS.test(error.message)
+  if (!lacksTls && !NO_HANDSHAKE.test(`${error.code}`)) return textOf(error)
+
+  const cause = lacksTls ? 'the server does not speak TLS' : textOf(error)
+  const [plain, secure] = url ? ['--websockets-addr', '--secure-websockets-addr'] : ['--mqtt-addr', '--mqtts-addr']
+  const scheme = (url ? 'ws' : 'mqtt') + (tls ? 's' : '')
+  return `${cause}; check the scheme and the port: ${scheme}:// needs that of the node's ${tls ? secure : plain}`
+}
+
+/**
+ * @param {SocketError} error
+ * @param {string} text
  * @param {import('node:net').Socket} stream
  * @param {SocketEvents} events
  */
-function reportError (error, stream, events) {
-  const text = error.reason || error.message || `${error.code}`
+function reportError (error, text, stream, events) {
   if (stream.authorizationError || error.code?.startsWith('ERR_SSL_')) events.failedTls(text)
   else events.failed(text)
 }

@@ -32,7 +32,7 @@ const { Vitals } = require('./vitals')
  *
  * @typedef {object} Owner what a transport has of its connection; it is never called from within a call of the controls
  * @property {(batch: { reports: Report[], bytes: number }) => void} receive
- * @property {(crash?: Error) => void} closed the socket is closed
+ * @property {(crash?: Ending) => void} closed the socket is closed
  *
  * @typedef {object} Socket
  * @property {(bytes: Uint8Array, written?: () => void) => void} write is called only after it has opened
@@ -134,7 +134,7 @@ class Transport {
       })
     } catch (error) {
       queueMicrotask(() => {
-        this.end({ code: 'refused', text: `${error}` })
+        this.end({ code: 'refused', text: messageOf(error) })
         this.onClosed()
       })
       return undefined
@@ -200,7 +200,15 @@ class Transport {
 
   checkSilence () {
     if (this.vitals.alive) return
-    this.fail(this.state === 'greeting' && this.connack ? 'the node has no quorum' : this.explainSilence('the node does not answer'))
+
+    const pause = now() - this.ranAt
+    if (this.mayLag && pause > Math.min(MAX_TICK_GAP, this.keepAlive)) {
+      this.fail(`the page was blocked or asleep for ${Math.round(pause)} ms; split long work, or raise keepAlive`)
+    } else if (this.state === 'greeting' && this.connack) {
+      this.fail('the node has no quorum')
+    } else {
+      this.fail(this.explainSilence('the node does not answer'))
+    }
   }
 
   /** Notices that the transport has not run for a while, as in a tab that was frozen or blocked. */
@@ -257,7 +265,7 @@ class Transport {
     try {
       this.decoder.push(data)
     } catch (error) {
-      this.fail(`the server does not speak MQTT 5: ${error instanceof Error ? error.message : error}`)
+      this.fail(`the server does not speak MQTT 5: ${messageOf(error)}`)
     }
   }
 
@@ -422,6 +430,11 @@ class Transport {
     if (isOpen) this.socket?.write(encode({ cmd: 'disconnect', reasonCode: 0, properties }))
     startTimer(isOpen ? GOODBYE_TIMEOUT : 0, () => this.close())
   }
+}
+
+/** @param {unknown} error */
+function messageOf (error) {
+  return error instanceof Error ? error.message : `${error}`
 }
 
 /** @param {Packet} packet */

@@ -1,6 +1,8 @@
 const assert = require('node:assert/strict')
 const { execFile } = require('node:child_process')
 const fs = require('node:fs')
+const os = require('node:os')
+const path = require('node:path')
 const { it } = require('node:test')
 const { inspect, promisify } = require('node:util')
 const { Logins } = require('../src/logins')
@@ -23,6 +25,17 @@ it('checks the authority and the name of a certificate', async (t) => {
   await assert.rejects(node.connect(t, { servers }), { code: 'refused', message: /certificate/ })
   await assert.rejects(node.connect(t, { servers, tls: { ca, servername: 'other.invalid' } }), { code: 'refused' })
   await assert.rejects(node.connect(t, { servers: `mqtt://${node.address}`, tls: { ca } }), /unencrypted/)
+})
+
+it('names the remedy at once if a bundle lacks the file of its thread', async (t) => {
+  const copy = fs.mkdtempSync(path.join(os.tmpdir(), 'foxmq-'))
+  t.after(() => fs.rmSync(copy, { recursive: true }))
+  fs.cpSync(path.join(__dirname, '../src'), copy, { recursive: true })
+  fs.rmSync(path.join(copy, 'thread.js'))
+
+  const program = `require('.').connect('${node.address}').catch(({ code, message }) => console.log(code, message))`
+  const { stdout } = await promisify(execFile)(process.execPath, ['-e', program], { cwd: copy })
+  assert.match(stdout, /^refused .*--external:foxmq/)
 })
 
 it('refuses a broker that would ignore its conditions', async (t) => {

@@ -94,4 +94,23 @@ it('needs the package ws only for a WebSocket', async (t) => {
     use('${node.address}').then(() => use('ws://${node.wsAddress}')).catch((error) => console.log(error.message))`
   const { stdout } = await promisify(execFile)(process.execPath, ['--no-global-search-paths', '-e', program], { cwd: copy, env: {} })
   assert.match(stdout, /npm install ws/)
+  assert.doesNotMatch(stdout, /Error:/)
+})
+
+it('names the listener for a scheme that does not fit its port', async (t) => {
+  const tls = { ca: fs.readFileSync(node.file('key_0.crt')) }
+  for (const [options, flag] of [
+    [{ servers: `ws://${node.address}` }, '--websockets-addr'],
+    [{ servers: `ws://${node.wssAddress}` }, '--websockets-addr'],
+    [{ servers: `wss://${node.wsAddress}`, tls }, '--secure-websockets-addr'],
+    [{ servers: `wss://${node.tlsAddress}`, tls }, '--secure-websockets-addr'],
+    [{ servers: `mqtts://${node.wsAddress}`, tls }, '--mqtts-addr']
+  ]) {
+    const controller = new AbortController()
+    const { message } = await new Promise((resolve) => {
+      node.connect(t, { ...options, signal: controller.signal, onStatus: ({ error }) => resolve(error) }).catch(resolve)
+    })
+    controller.abort()
+    assert.match(message, new RegExp(`^[^\\n]*check the scheme and the port.* ${flag}[^\\n]*$`))
+  }
 })

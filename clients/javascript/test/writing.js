@@ -343,7 +343,10 @@ it('fails only the call that has a bad argument', async (t) => {
   for (const options of [{ iff: 'absent' }, { if: undefined }, { qos: 0, delay: 1 }, { properties: { a: 1 } }, { responseTopic: '#' }]) {
     await assert.rejects(client.publish('a', 'x', options), TypeError)
   }
-  await assert.rejects(client.publish('a', { not: 'bytes' }), TypeError)
+  await assert.rejects(client.publish('a', { not: 'bytes' }), /TypeError.*JSON.stringify/)
+  for (const binary of [new ArrayBuffer(1), new Blob(['x']), new DataView(new ArrayBuffer(1)), new Float32Array(1)]) {
+    await assert.rejects(client.publish('a', binary), /TypeError.*use new Uint8Array/)
+  }
   await assert.rejects(client.transact(['a'], () => new Map([['a', 'x']])), TypeError)
   await assert.rejects(client.transact(['a'], (values) => { values.a = 'x' }), TypeError)
   await assert.rejects(client.transact(range(17), () => {}), RangeError)
