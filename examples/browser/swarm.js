@@ -7,6 +7,10 @@ import { connect } from '../../clients/javascript' // once the package is instal
  * @typedef {import('../../clients/javascript').Message} Message
  */
 
+const MAX_LINES = 500
+const MAX_LINE_LENGTH = 200
+const MAX_MISSED_TASKS = 100
+
 /** @type {{ client?: Client, claim?: Claim }} to try calls in the browser's console */
 const swarm = {}
 Object.assign(window, { swarm })
@@ -22,32 +26,41 @@ function showStatus (status) {
 }
 
 /**
- * Anybody may have published the lines, so they stay text.
- * @param {string} id
- * @param {string[]} lines
- */
-function showList (id, lines) {
-  element(id).replaceChildren(...lines.map((textContent) => Object.assign(document.createElement('li'), { textContent })))
-}
-
-/**
- * Calls a function with the values of a filter, oldest first, whenever they have changed.
+ * Shows the latest values of a filter, newest first. A change touches only its own line.
+ * Anybody may have published the values, so they stay text.
  * @param {Client} client
  * @param {string} filter
- * @param {(messages: Message[]) => void} show
+ * @param {HTMLElement} list
  */
-async function follow (client, filter, show) {
-  const watch = await client.watch(filter)
-  let isFirstState = true
-  for await (const { type } of watch) {
-    if (type === 'synced') isFirstState = false
-    if (!isFirstState) show([...watch.values.values()])
+async function showList (client, filter, list) {
+  /** @type {Map<string, HTMLElement>} by topic, oldest first */
+  const lines = new Map()
+
+  /** @param {string} topic */
+  function remove (topic) {
+    lines.get(topic)?.remove()
+    lines.delete(topic)
+  }
+
+  list.replaceChildren()
+  for await (const { topic, message } of await client.watch(filter)) {
+    if (topic) remove(topic)
+    if (!message) continue
+
+    const line = document.createElement('li')
+    line.textContent = `${topic.split('/')[1]}: ${message.text}`.slice(0, MAX_LINE_LENGTH)
+    list.prepend(line)
+    lines.set(topic, line)
+    if (lines.size > MAX_LINES) remove(lines.keys().next().value)
   }
 }
 
-/** @param {Message} message */
-function describe ({ topic, text }) {
-  return `${topic.split('/')[1]}: ${text}`
+/** @param {Client} client */
+async function showLeader (client) {
+  element('leader').textContent = 'nobody'
+  for await (const { type, message } of await client.watch('$foxmq/holder/leader')) {
+    if (type !== 'synced') element('leader').textContent = message ? JSON.parse(message.text).holder : 'nobody'
+  }
 }
 
 /** @param {Claim} claim */
@@ -59,24 +72,35 @@ async function lead (claim) {
 }
 
 /**
- * The counter has the number of the latest task.
- * @param {Client} client
+ * Returns the number of the latest task. Any agent may have written anything into the counter.
+ * @param {Message | undefined} counter
  */
+function latestTask (counter) {
+  const task = Number(counter?.text)
+  return Number.isSafeInteger(task) && task > 0 ? task : 0
+}
+
+/** @param {Client} client */
 function postTask (client) {
-  return client.transact(['counter'], ({ counter }) => ({ counter: `${Number(counter?.text ?? 0) + 1}` }))
+  return client.transact(['counter'], ({ counter }) => ({ counter: `${latestTask(counter) + 1}` }))
 }
 
 /**
- * After a reconnect, a watch has only the latest number, so this also bids for the tasks in between.
+ * After a reconnect, a watch has only the latest number, so this also bids for some tasks before it.
  * @param {Client} client
  */
 async function bidForTasks (client) {
   const counter = await client.watch('counter')
-  let task = Number(counter.values.get('counter')?.text ?? 1)
+  let next = latestTask(counter.values.get('counter')) || 1
   element('live').hidden = false // a task that this page posts now has a bidder
 
-  for await (const { message } of counter) {
-    for (; task <= Number(message?.text); task++) await client.first(`task/${task}/winner`, client.clientId)
+  for await (const { type, message } of counter) {
+    if (type === 'synced') continue
+
+    const latest = latestTask(message)
+    const first = Math.max(next, latest - MAX_MISSED_TASKS)
+    for (let task = first; task <= latest; task++) await client.first(`task/${task}/winner`, client.clientId)
+    next = latest + 1
   }
 }
 
@@ -87,11 +111,9 @@ async function takePart (client) {
 
   element('post').onclick = () => postTask(client).catch(showStatus)
   await Promise.all([
-    follow(client, 'agents/+', (agents) => showList('agents', agents.map(describe))),
-    follow(client, 'task/+/winner', (winners) => showList('winners', winners.map(describe).reverse())),
-    follow(client, '$foxmq/holder/leader', ([leader]) => {
-      element('leader').textContent = leader ? JSON.parse(leader.text).holder : 'nobody'
-    }),
+    showList(client, 'agents/+', element('agents')),
+    showList(client, 'task/+/winner', element('winners')),
+    showLeader(client),
     client.claim('leader', lead),
     bidForTasks(client)
   ])
