@@ -20,6 +20,9 @@ import (
 // markup is what a hostile agent publishes.
 const markup = `<img src=x onerror="alert(1)">`
 
+// burst is the number of clicks in each page before a fault, so that it meets running transactions.
+const burst = 5
+
 // TestSwarmPage runs examples/browser in three tabs, with logins and wss. The leader's node is
 // killed, the next one freezes, and then the leader's tab does, in two ways.
 func TestSwarmPage(t *testing.T) {
@@ -27,21 +30,21 @@ func TestSwarmPage(t *testing.T) {
 	needBrowser(t)
 	s := newPageSwarm(t, "ann", "bob", "eve")
 	s.tabs["eve"].run(`await swarm.client.first('task/0/winner', %s)`, markup)
-	s.postTasks()
+	s.postTasks(1)
 	s.expectAgreement()
 
 	node := s.nodeOf(s.leader())
-	s.postTasks()
+	s.postTasks(burst)
 	s.cluster.Kill(node)
-	s.postTasks()
+	s.postTasks(1)
 	s.expectAgreement()
 	s.cluster.Restart(node)
 	s.cluster.WaitReady(node)
 
 	node = s.nodeOf(s.leader())
-	s.postTasks()
+	s.postTasks(burst)
 	s.cluster.Pause(node)
-	s.postTasks()
+	s.postTasks(1)
 	s.expectAgreement()
 	s.cluster.Resume(node)
 
@@ -113,14 +116,14 @@ func (s *pageSwarm) servers() []string {
 
 // leader waits for a page that believes that it leads, and returns its name.
 func (s *pageSwarm) leader() (leader string) {
-	kit.Await(s.t, "a page to lead", func() bool {
+	kit.Await(s.t, "a page to lead", slowly(func() bool {
 		for name, p := range s.tabs {
 			if p.run("return look()") == "true" {
 				leader = name
 			}
 		}
 		return leader != ""
-	})
+	}))
 	return leader
 }
 
@@ -134,8 +137,7 @@ func (s *pageSwarm) nodeOf(name string) (node int) {
 }
 
 // postTasks starts transactions in each page that runs, and does not wait for them.
-func (s *pageSwarm) postTasks() {
-	const clicks = 5
+func (s *pageSwarm) postTasks(clicks int) {
 	for _, p := range s.tabs {
 		p.run("for (let i = 0; i < %s; i++) element('post').click()", clicks)
 		s.posted += clicks
@@ -146,12 +148,12 @@ func (s *pageSwarm) postTasks() {
 func (s *pageSwarm) stopLeader(stop func(p *tab, statement string) (resume func())) {
 	name := s.leader()
 	frozen := s.tabs[name]
-	s.postTasks()
+	s.postTasks(burst)
 	resume := stop(frozen, "window.woken = { held: look(), claim: swarm.claim }")
 	delete(s.tabs, name)
 
 	s.leader()
-	s.postTasks()
+	s.postTasks(1)
 	for _, p := range s.tabs {
 		p.await("list('agents').length", strconv.Itoa(len(s.tabs)))
 	}

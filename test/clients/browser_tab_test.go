@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/debugger"
@@ -161,12 +162,23 @@ func (p *tab) run(format string, values ...any) string {
 func (p *tab) await(expression, want string) {
 	p.t.Helper()
 	var got string
-	if !kit.Comes(kit.Patience, func() bool {
+	if !kit.Comes(kit.Patience, slowly(func() bool {
 		got = p.run("return " + expression)
 		return got == want
-	}) {
+	})) {
 		text := p.run("return document.body.innerText")
 		p.t.Fatalf("%s is %q, want %q; the page says:\n%s", expression, got, want, text)
+	}
+}
+
+// slowly makes a condition pause when it fails. Each look at a page keeps the browser busy.
+func slowly(holds func() bool) func() bool {
+	return func() bool {
+		if holds() {
+			return true
+		}
+		time.Sleep(100 * time.Millisecond)
+		return false
 	}
 }
 

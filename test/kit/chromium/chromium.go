@@ -29,6 +29,9 @@ func Allocator(t *testing.T, options ...chromedp.ExecAllocatorOption) context.Co
 		chromedp.ExecPath(path), chromedp.DisableGPU, chromedp.StartTimeout(kit.Patience),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("host-resolver-rules", "MAP "+Host+" 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
+
+		// The first two are chromedp's defaults. The address bar's popups cost as much as a tab.
+		chromedp.Flag("disable-features", "Translate,BlinkGenPropertyTrees,WebUIOmniboxPopup,WebUIOmniboxAimPopup"),
 	}
 	all := slices.Concat(chromedp.DefaultExecAllocatorOptions[:], own, options)
 
