@@ -151,7 +151,9 @@ func testSlowLoops(p *tab, server string) {
 		await new Promise((resolve) => {
 			client.work('slow', () => handle() === 2 * count && resolve(), { concurrency: count })
 		})`, server)
-	p.await("mostInRow <= 4 || mostInRow", "true")
+	if got := p.run("return mostInRow <= 4 || mostInRow"); got != "true" {
+		p.t.Errorf("the page has handled %s slow items in a row", got)
+	}
 }
 
 // testBackPressure awaits messages at QoS 0, which no answer holds back.
