@@ -101,7 +101,9 @@ func TestRulesCoverTheMessagesOfBridges(t *testing.T) {
 		_ = k.stream.Do(func(m *replica.Machine) { term = m.Bridges().All[0].Term })
 		order(
 			&command.Import{Name: "b", Term: term, Message: command.Message{Topic: "s/in"}},
-			&command.Import{Name: "b", Term: term, Message: command.Message{Topic: "s/own", HasExpiry: true, Expiry: 9}},
+			&command.Import{
+				Name: "b", Term: term, Message: command.Message{Topic: "s/own", HasExpiry: true, Expiry: 9},
+			},
 		)
 		k.broker.PassOn("b", command.Message{Topic: "s/passed"})
 		sub.getsExpiring("s/in expiry=60", "s/own expiry=9", "s/passed expiry=60")

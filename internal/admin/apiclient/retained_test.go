@@ -17,7 +17,7 @@ func TestAnOlderNodeCannotIgnoreAnAge(t *testing.T) {
 			return
 		}
 		w.WriteHeader(http.StatusBadRequest)
-		fmt.Fprint(w, `{"code": "BAD_REQUEST", "message": "unknown parameter \"older_than\": want filter, unsafe_text"}`)
+		fmt.Fprint(w, `{"code":"BAD_REQUEST","message":"unknown parameter \"older_than\": want filter, unsafe_text"}`)
 	})
 
 	for _, age := range []time.Duration{0, time.Hour} {
