@@ -264,6 +264,9 @@ type details struct {
 	Event  string    `json:"event,omitzero"`
 	Ending string    `json:"ending,omitzero"` // the reason of a disconnection
 
+	// Only for the copy that Resend puts into the stream: the ID of the refused record.
+	Original connector.RecordID `json:"original,omitzero"`
+
 	// Only for incoming messages: the matching rule, and the values for its topic template's
 	// placeholders (bytes: they may not be UTF-8).
 	From  string `json:"from,omitzero"`

@@ -70,11 +70,9 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 		if l := decodeDeadLetter(r.Message); strings.HasPrefix(cmd.ID, incomingID) {
 			cmd.Message, err = b.republish(p, &l, to)
 		} else if err = b.checkResend(p, &l, cmd.ID, backlog); err == nil {
-			cmd.Message = command.Message{
-				Topic:      command.ResendPrefix + name,
-				Payload:    r.Message.Payload,
-				Properties: r.Message.Properties,
-			}
+			l.Original, _ = connector.ParseRecordID(cmd.ID) // an invalid ID names no record
+			cmd.Message.Topic = command.ResendPrefix + name
+			cmd.Message.Payload, cmd.Message.Properties = l.encode()
 			err = connector.Want(to == "", "it is an outgoing message, so only the bridge's rules choose the topic")
 			backlog += int64(recordOverhead + messageSize(&cmd.Message))
 		}
@@ -159,17 +157,14 @@ func (b *Bridges) republish(p *spec.Plan, l *deadLetter, to string) (m command.M
 // time. If it is another bridge's, it returns an item marked Erased, which callers skip. It returns
 // other items unchanged.
 func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
-	name, resent := strings.CutPrefix(item.Topic, command.ResendPrefix)
-	if !resent {
+	if !strings.HasPrefix(item.Topic, command.ResendPrefix) {
 		return item, at
 	}
 
-	// A faulty follower can publish under any client ID, but only members take operators' commands.
-	byOperator := item.ClientID == o.client && !follower.Is(item.Node)
-	if name != o.spec.Name || !byOperator || item.Erased {
+	l, ours := o.resentLetter(item)
+	if !ours {
 		return &leaf.Item{Kind: leaf.Message, Erased: true}, at
 	}
-	l := decodeDeadLetter(&command.Message{Payload: item.Payload, Properties: item.Properties})
 	m := &l.Message
 	original := &leaf.Item{
 		Kind:       leaf.Message,
@@ -194,4 +189,16 @@ func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
 		at = l.Time.UnixNano()
 	}
 	return original, at
+}
+
+// resentLetter returns the dead letter in an item, if Resend has made that for this bridge.
+func (o *owner) resentLetter(item *leaf.Item) (_ deadLetter, ours bool) {
+	name, resent := strings.CutPrefix(item.Topic, command.ResendPrefix)
+
+	// A faulty follower can publish under any client ID, but only members take operators' commands.
+	byOperator := item.ClientID == o.client && !follower.Is(item.Node)
+	if !resent || name != o.spec.Name || !byOperator || item.Erased {
+		return deadLetter{}, false
+	}
+	return decodeDeadLetter(&command.Message{Payload: item.Payload, Properties: item.Properties}), true
 }

@@ -38,6 +38,7 @@ type rewind struct {
 	// These were not sent the first time either.
 	skipped     []bridges.Loss
 	deadLetters map[string]bool // by ID
+	resent      resentOriginals
 
 	inspected map[string]bool // the targets that this connection has asked about
 }
@@ -49,7 +50,8 @@ func (rw *rewind) omits(r *connector.Record) bool {
 	}
 
 	covers := func(l bridges.Loss) bool { return l.First <= r.ID.Index && r.ID.Index <= l.Last }
-	return slices.ContainsFunc(rw.skipped, covers) || len(rw.deadLetters) > 0 && rw.deadLetters[r.ID.String()]
+	refused := rw.resent.ids[r.ID] || len(rw.deadLetters) > 0 && rw.deadLetters[r.ID.String()]
+	return refused || slices.ContainsFunc(rw.skipped, covers)
 }
 
 // synchronize makes the window continue where a new connection's remote system has stopped.
@@ -74,7 +76,11 @@ func (o *owner) synchronize(ctx context.Context, conn connector.Conn) error {
 		o.confirmFound(present.Position)
 	}
 	o.resume(present.Position)
-	return nil
+
+	if o.rewind == nil {
+		return nil
+	}
+	return o.findResent(ctx, &o.rewind.resent)
 }
 
 // confirmFound raises confirmed to the positions of a new connection. They are ahead of it if the
@@ -137,6 +143,7 @@ func (o *owner) rewindIfBehind(ctx context.Context, conn connector.Conn, present
 		end:         o.window.reached(),
 		skipped:     o.state().Losses,
 		deadLetters: o.deadLetterIDs(),
+		resent:      o.rewind.resentFrom(from.Index),
 		inspected:   map[string]bool{},
 	}
 

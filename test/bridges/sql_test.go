@@ -191,6 +191,40 @@ func TestSQLFromABackupGetsWhatItLacks(t *testing.T) {
 	})
 }
 
+func TestARewindSendsAResentMessageOnce(t *testing.T) {
+	t.Parallel()
+	s, db := start(t, 1, "--keep-stream", "1h"), databases.PostgreSQL(t)
+	s.bridgeTo(db)
+	const allow = "ALTER TABLE messages DROP CONSTRAINT known;"
+	db.Run("ALTER TABLE messages ADD CONSTRAINT known CHECK (topic <> 'out/new')")
+	s.say("out/a", "1")
+	s.awaitRows(db, "1")
+	backup := db.Dump()
+
+	// The first copy is refused too.
+	s.say("out/new", "late")
+	s.awaitPosition()
+	s.run("", "refused", "resend", "b", "--all")
+	s.awaitPosition()
+	db.Run(allow)
+	s.run("", "refused", "resend", "b", "--all")
+	s.awaitRows(db, "1", "late")
+
+	// The first owner begins the rewind, but may not insert.
+	s.run("", "pause", "b")
+	db.Run(backup)
+	db.Run(allow + "ALTER TABLE messages RENAME qos TO hidden")
+	s.run("", "resume", "b")
+	s.await("b", "the failure", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "insert into") })
+	s.Stop(0)
+	db.Run("ALTER TABLE messages RENAME hidden TO qos")
+	s.Restart(0)
+	s.WaitReady(0)
+
+	s.say("out/a", "2")
+	s.awaitRows(db, "1", "late", "2")
+}
+
 func TestWhatSQLHasLostAndTheHistoryLacksIsReported(t *testing.T) {
 	t.Parallel()
 	s, db := start(t, 1), databases.PostgreSQL(t)
