@@ -33,6 +33,11 @@ type confirmed struct {
 	ExemptFirst uint64 `json:"exemptFirst,omitzero"`
 	ExemptLast  uint64 `json:"exemptLast,omitzero"`
 	Lost        bool   `json:"lost,omitzero"`
+
+	// The highest position that the store has shown from an abandoned end of the stream, and what
+	// Position was when it last showed one. A restore of the cluster abandons that end.
+	Abandoned connector.RecordID `json:"abandoned,omitzero"`
+	Forked    connector.RecordID `json:"forked,omitzero"`
 }
 
 // maxConfirmedTarget bounds confirmed.Target, whose name may come from a publisher.
@@ -62,6 +67,19 @@ func (c *confirmed) moveIfCopy(store string, position connector.RecordID) {
 	if c.Store != "" && position != (connector.RecordID{}) && position.Index >= c.First {
 		c.Store = store
 	}
+}
+
+// noteAbandoned records that the store has a position which is not in this stream. That is normal
+// after a restore of the cluster. It reports whether the store has had one of this stream in between.
+func (c *confirmed) noteAbandoned(position connector.RecordID) (wentBack bool) {
+	old := !before(c.Abandoned, position) || before(position, c.Position)
+	wentBack = old && before(c.Forked, c.Position)
+
+	c.Forked = c.Position
+	if before(c.Abandoned, position) {
+		c.Abandoned = position
+	}
+	return wentBack
 }
 
 // confirmations is an owner's copy of confirmed. It is safe for concurrent use.

@@ -73,6 +73,7 @@ func (o *owner) synchronize(ctx context.Context, conn connector.Conn) error {
 		if err := o.rewindIfBehind(ctx, conn, present); err != nil {
 			return err
 		}
+		o.reportIfAbandoned(present.Position)
 		o.confirmFound(present.Position)
 	}
 	o.resume(present.Position)
@@ -81,6 +82,28 @@ func (o *owner) synchronize(ctx context.Context, conn connector.Conn) error {
 		return nil
 	}
 	return o.findResent(ctx, &o.rewind.resent)
+}
+
+var errAbandoned = errors.New(
+	"the remote system is back at a state from before this cluster was restored, and may lack the messages since then")
+
+// reportIfAbandoned reports a remote system that has returned to a position which is not in this
+// stream. Such a position does not tell which records it has, so a rewind could repeat some.
+func (o *owner) reportIfAbandoned(position connector.RecordID) {
+	// The history keeps all of this stream that is not confirmed yet.
+	abandoned := before(o.confirmations.get().Position, position)
+	if e, err := o.cfg.History.Entry(position.Index); err == nil {
+		abandoned = e.Event != position.Event
+	}
+	if !abandoned {
+		return
+	}
+
+	var wentBack bool
+	o.confirmations.update(func(c *confirmed) { wentBack = c.noteAbandoned(position) })
+	if wentBack && o.showLoss("the restored stream", errAbandoned) {
+		o.log.Warn("remote system went back in time; messages may be lost", zap.Error(errAbandoned))
+	}
 }
 
 // confirmFound raises confirmed to the positions of a new connection. They are ahead of it if the

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -167,17 +168,53 @@ func TestKafkaGetsAgainOnlyWhatItLacks(t *testing.T) {
 	awaitPayloads(t, orders, "1", "2", "3", "4")
 }
 
+// maintain runs foxmq backup or foxmq restore for the first node.
+func (s *location) maintain(args ...string) {
+	s.t.Helper()
+	cmd := exec.CommandContext(kit.Context(s.t), cluster.Binary(s.t), args...)
+	cmd.Env = append(os.Environ(), "FOXMQ_ADMIN_ADDR="+s.Nodes[0].Admin, "FOXMQ_DATA_DIR="+s.DataDir(0),
+		"FOXMQ_SECRET_KEY_FILE="+filepath.Join(s.Dir(), "key_0.pem"))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		s.t.Fatalf("foxmq %v: %v\n%s", args, err, out)
+	}
+}
+
+func TestASnapshotFromBeforeARestoreOfTheClusterIsReported(t *testing.T) {
+	t.Parallel()
+	redis := remotes.Redis(t)
+	orders := func() []string { return redis.Payloads("orders") }
+	s := start(t, 1, "--keep-stream", "1h")
+	s.apply(rollbackConfig+"redis.server = %q", redis.Addr)
+	s.say("out/orders", "1")
+	s.awaitPosition()
+	file := filepath.Join(t.TempDir(), "backup")
+	s.maintain("backup", file)
+
+	// The snapshot's position is ahead of all that the restored cluster sends.
+	s.say("other", slices.Repeat([]string{"x"}, 1000)...)
+	s.say("out/orders", "abandoned")
+	awaitPayloads(t, orders, "1", "abandoned")
+	redis.Do("SAVE")
+
+	s.Stop(0)
+	s.maintain("restore", file, s.Dir())
+	s.Restart(0)
+	s.WaitReady(0)
+	s.say("out/orders", "2")
+	awaitPayloads(t, orders, "1", "abandoned", "2")
+	if b := s.awaitPosition(); b.Problem != "" {
+		t.Fatalf("the restore alone causes the problem %q", b.Problem)
+	}
+
+	redis.Crash()
+	s.await("b", "the report", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "was restored") })
+	s.say("out/orders", "3")
+	awaitPayloads(t, orders, "1", "abandoned", "3")
+}
+
 func TestARestoreOfTheOtherClusterIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	edge, hub := start(t, 1), start(t, 1)
-	atHub := func(args ...string) {
-		cmd := exec.CommandContext(kit.Context(t), cluster.Binary(t), args...)
-		cmd.Env = append(os.Environ(), "FOXMQ_ADMIN_ADDR="+hub.Nodes[0].Admin, "FOXMQ_DATA_DIR="+hub.DataDir(0),
-			"FOXMQ_SECRET_KEY_FILE="+filepath.Join(hub.Dir(), "key_0.pem"))
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("foxmq %v: %v\n%s", args, err, out)
-		}
-	}
 	reportsAfter := func(payload string) int {
 		up := hub.listen(payload)
 		edge.say("out/"+payload, payload)
@@ -188,13 +225,13 @@ func TestARestoreOfTheOtherClusterIsReportedOnce(t *testing.T) {
 	edge.apply(rollbackConfig+"mqtt.url = %q", hub.Nodes[0].MQTT)
 	reportsAfter("kept")
 	file := filepath.Join(t.TempDir(), "backup")
-	atHub("backup", file)
+	hub.maintain("backup", file)
 	if n := reportsAfter("lost"); n != 0 {
 		t.Fatalf("%d reports before the restore", n)
 	}
 
 	hub.Stop(0)
-	atHub("restore", file, hub.Dir())
+	hub.maintain("restore", file, hub.Dir())
 	hub.Restart(0)
 	hub.WaitReady(0)
 	reportsAfter("next") // an idle bridge does not connect
