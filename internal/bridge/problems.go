@@ -12,6 +12,8 @@ import (
 	"unicode"
 
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/bridge/sqlbridge"
 )
 
 const (
@@ -143,13 +145,24 @@ func (o *owner) showLoss(subject string, cause error) bool {
 	return true
 }
 
-var errWentBack = errors.New("the remote system went back in time, and may have lost messages")
+var (
+	errWentBack = errors.New("the remote system went back in time, and may have lost messages")
+
+	// MySQL has no identity of a table that survives a rebuild, but not a restore.
+	errNewTable = fmt.Errorf("%w; an ALTER or OPTIMIZE of an emptied table also causes this, and loses nothing; "+
+		"the report ends after %.0f minutes", errWentBack, lossShown.Minutes())
+)
 
 // ReportRollback implements spec.Owner.
 func (o *owner) ReportRollback(subject string) {
+	cause := errWentBack
+	if o.plan.SQL != nil && o.plan.SQL.Type != sqlbridge.PostgreSQL {
+		cause = errNewTable
+	}
+
 	if o.plan.MQTT != nil {
-		o.noteSessionLoss(errWentBack)
-	} else if !o.showLoss(subject, errWentBack) {
+		o.noteSessionLoss(cause)
+	} else if !o.showLoss(subject, cause) {
 		return
 	}
 	o.log.Warn("remote system went back in time; messages may be lost", zap.String("part", printable(subject)))

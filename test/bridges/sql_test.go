@@ -279,5 +279,14 @@ func TestSQLViewsAndDeadLetters(t *testing.T) {
 		// The messages of an atomic publish have one index.
 		kit.Connect(t, s.Nodes[0].MQTT, mqtt.Connect{}).Expect("PUBACK", kit.Atomic("out/b=x", "out/a=y"))
 		s.awaitRows(db, append(payloads, "x", "y")...)
+
+		// MariaDB does not show whether a table was rebuilt or restored.
+		if db.Type == "mariadb" {
+			db.AwaitNextSecond()
+			db.Run("DELETE FROM messages; OPTIMIZE TABLE messages")
+			s.await("b", "the advice", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "OPTIMIZE") })
+			s.say("out/a", "next")
+			s.awaitRows(db, "next")
+		}
 	})
 }
