@@ -161,7 +161,7 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 		if connector.Refused(outcomes[open]) {
 			refused = append(refused, open)
 		}
-		if err != nil && len(records) == 1 {
+		if err != nil && len(records) == 1 && o.plan.SQL == nil { // all rows have the same target
 			err = withTarget(err, batch[open].Target)
 		}
 	}

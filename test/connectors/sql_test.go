@@ -49,6 +49,7 @@ func TestSQL(t *testing.T) {
 			"clusters share a table":                 sqlTest.sharedTable,
 			"the reference's grants suffice":         sqlTest.leastPrivileges,
 			"the server's certificate is checked":    sqlTest.encryption,
+			"a wrong type is named":                  sqlTest.wrongType,
 		} {
 			t.Run(name, func(t *testing.T) { test(newSQLTest(t, server.In(t))) })
 		}
@@ -455,6 +456,13 @@ func (s sqlTest) leastPrivileges() {
 
 	s.file("p", "wrong")
 	fails(s.t, s.attempt(), "refuses the login")
+}
+
+func (s sqlTest) wrongType() {
+	s.set(s.Choose(`type = "mysql"; timeout = "1s"`, `type = "postgresql"`))
+	err := s.attempt()
+	fails(s.t, err, "check type, and the port")
+	equal(s.t, strings.Contains(err.Error(), "%!"), false)
 }
 
 func (s sqlTest) encryption() {

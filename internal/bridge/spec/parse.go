@@ -339,6 +339,7 @@ var remedies = []struct{ mistake, remedy string }{
 	{`\.mqtt\.url" cannot`, `write one URL in quotes, or several as urls = ["…", "…"]`},
 	{`\.(will|birth)" cannot`, `write { topic = "…", payload = "…", qos = 1, retain = true }`},
 	{`key "[^"]*\bmax-age"$`, "it belongs into an out rule"},
+	{`key "bridge\.(postgres|postgresql|mysql|mariadb)\b`, "write [bridge.sql], and name the database's kind in type"},
 	{`\.version" cannot`, `write "5" or "3.1.1", with the quotes`},
 	{`\.out" cannot`, `write rules such as [{ filter = "sensors/#" }]`},
 	{`\.in" cannot`, `write rules such as [{ from = "commands" }]`},

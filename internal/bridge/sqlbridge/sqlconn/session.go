@@ -96,14 +96,28 @@ func (s *session) connect(ctx context.Context, server sqlconfig.Server, dial dia
 	}
 
 	s.pool = sql.OpenDB(connector)
-	err = s.request(ctx, func(ctx context.Context) (err error) {
-		s.link, err = s.pool.Conn(ctx)
-		return err
-	})
-	if err != nil {
+	if err := s.logIn(ctx); err != nil {
 		return tlsutil.WithSetting(err)
 	}
 	return s.dialect.configure(ctx)
+}
+
+// logIn opens the link. A server that takes the connection, but gives no proper answer, may speak
+// another protocol.
+func (s *session) logIn(ctx context.Context) error {
+	var failure error // as the driver has it
+	err := s.request(ctx, func(ctx context.Context) error {
+		s.link, failure = s.pool.Conn(ctx)
+		return failure
+	})
+
+	_, answered := errors.AsType[*serverError](err)
+	if err == nil || answered || s.socket.Load() == nil || strings.Contains(err.Error(), "certificate") {
+		return err
+	}
+
+	cause := strings.ReplaceAll(failure.Error(), ": %!w(<nil>)", "") // pgx wraps a nil error
+	return fmt.Errorf("the server is slow or speaks another protocol; check type, and the port in server: %s", cause)
 }
 
 // Close ends the connection, and with it any open transaction.
