@@ -259,11 +259,13 @@ func TestSQLViewsAndDeadLetters(t *testing.T) {
 		db.Run(db.Choose(views[0][1], views[1][1]))
 
 		payloads := []string{`{"celsius": 21.5}`, `{"celsius": "warm"}`, `{"celsius": -3}`, `[]`, `no JSON`}
+		payloads = append(payloads, `{"celsius":1e-400}`) // too small for a double
 		s.say("out/new", "late")
 		s.say("out/oven", payloads...)
 		s.awaitRows(db, payloads...)
 		got := db.Query("SELECT topic, celsius FROM temperatures ORDER BY time")
-		if !slices.Equal(got, []string{"out/oven\t21.5", "out/oven\t-3"}) {
+		tiny := db.Choose("0."+strings.Repeat("0", 399)+"1", "0")
+		if !slices.Equal(got, []string{"out/oven\t21.5", "out/oven\t-3", "out/oven\t" + tiny}) {
 			t.Errorf("the view has %q", got)
 		}
 
