@@ -260,7 +260,7 @@ var descriptions = [...]Description{
 		Name:   "bridge_skipped",
 		AtMost: true,
 		Cause:  "An operator skipped a bridge's backlog, or removed the bridge or one of its filters.",
-		Remedy: "Let a bridge catch up before you remove it or a filter.",
+		Remedy: "Let the bridge catch up first; even then, a few are counted.",
 	},
 	ConnectionReplaced: {
 		Name:   "connection_replaced",
