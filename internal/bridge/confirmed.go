@@ -38,6 +38,7 @@ type confirmed struct {
 	// Position was when it last showed one. A restore of the cluster abandons that end.
 	Abandoned connector.RecordID `json:"abandoned,omitzero"`
 	Forked    connector.RecordID `json:"forked,omitzero"`
+	Restored  int64              `json:"restored,omitzero"` // tells that restore from later ones
 }
 
 // maxConfirmedTarget bounds confirmed.Target, whose name may come from a publisher.
@@ -71,7 +72,13 @@ func (c *confirmed) moveIfCopy(store string, position connector.RecordID) {
 
 // noteAbandoned records that the store has a position which is not in this stream. That is normal
 // after a restore of the cluster. It reports whether the store has had one of this stream in between.
-func (c *confirmed) noteAbandoned(position connector.RecordID) (wentBack bool) {
+func (c *confirmed) noteAbandoned(position connector.RecordID, restored int64) (wentBack bool) {
+	// Each restore uses the indexes again, so an earlier abandoned end says nothing about this one.
+	if restored != c.Restored {
+		c.Abandoned = connector.RecordID{}
+		c.Restored = restored
+	}
+
 	old := !before(c.Abandoned, position) || before(position, c.Position)
 	wentBack = old && before(c.Forked, c.Position)
 

@@ -100,7 +100,7 @@ func (o *owner) reportIfAbandoned(position connector.RecordID) {
 	}
 
 	var wentBack bool
-	o.confirmations.update(func(c *confirmed) { wentBack = c.noteAbandoned(position) })
+	o.confirmations.update(func(c *confirmed) { wentBack = c.noteAbandoned(position, o.bridges.restored.Load()) })
 	if wentBack && o.showLoss("the restored stream", errAbandoned) {
 		o.log.Warn("remote system went back in time; messages may be lost", zap.Error(errAbandoned))
 	}

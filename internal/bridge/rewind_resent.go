@@ -3,7 +3,8 @@ package bridge
 import (
 	"context"
 	"errors"
-	"fmt"
+
+	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/history"
@@ -48,8 +49,12 @@ func (o *owner) findResent(ctx context.Context, found *resentOriginals) error {
 		next, err := c.scan(ctx, found.next, collect)
 		if gap, ok := errors.AsType[*history.GapError](err); ok {
 			next = max(gap.Next, next+1) // the rewind reports it
+		} else if ctx.Err() != nil {
+			return ctx.Err()
 		} else if err != nil {
-			return fmt.Errorf("look for resent messages: %w", err)
+			// The rewind gets past what cannot be read, so this must not stop it.
+			o.log.Warn("cannot look for resent messages; the remote system may get some twice", zap.Error(err))
+			return nil
 		}
 		found.next = next
 	}
