@@ -12,8 +12,9 @@ def say(line: str) -> None:
 
 
 def name_winners(client: foxmq.Client) -> None:
-    for lot in lots_that_are(client, "shut"):
-        say(f"the winner of lot {lot} is {find_winner(client, lot) or 'none'}")
+    with client:  # an error also ends the bidding, or the agent could win without learning of it
+        for lot in lots_that_are(client, "shut"):
+            say(f"the winner of lot {lot} is {find_winner(client, lot) or 'none'}")
 
 
 with connect() as client:

@@ -3,10 +3,16 @@ const dns = require('node:dns')
 const { isIP } = require('node:net')
 const { MessageChannel, Worker } = require('node:worker_threads')
 
-/** @type {Worker | undefined} */
-let thread
-/** @type {import('./transport').Ending | undefined} */
-let crash
+/** @type {{ worker: Worker, crash?: import('./transport').Ending } | undefined} */
+let latestThread
+
+function startThread () {
+  /** @type {NonNullable<typeof latestThread>} */
+  const thread = { worker: new Worker(`${__dirname}/thread.js`, { execArgv: [] }) }
+  thread.worker.unref() // only open connections keep the process alive
+  thread.worker.on('error', (error) => { thread.crash = explainCrash(error) })
+  return thread
+}
 
 /**
  * Starts a transport in the thread that owns all sockets.
@@ -15,19 +21,13 @@ let crash
  * @returns {import('./transport').Controls}
  */
 function startTransport (dial, owner) {
-  if (!thread) {
-    thread = new Worker(`${__dirname}/thread.js`, { execArgv: [] })
-    thread.unref() // only open connections keep the process alive
-    thread.on('error', (error) => {
-      thread = undefined
-      crash = explainCrash(error)
-    })
-  }
+  if (!latestThread || latestThread.crash) latestThread = startThread()
+  const thread = latestThread
 
   const { port1: port, port2 } = new MessageChannel()
-  thread.postMessage({ dial, port: port2 }, [port2])
+  thread.worker.postMessage({ dial, port: port2 }, [port2])
   port.on('message', owner.receive)
-  port.on('close', () => owner.closed(crash))
+  port.on('close', () => owner.closed(thread.crash))
   return { obey: (command) => port.postMessage(command), close: () => port.close() }
 }
 
