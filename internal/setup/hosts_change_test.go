@@ -157,6 +157,11 @@ func TestNewHostsAreToldOfTheSharedName(t *testing.T) {
 
 	f.write(commonSettings, "quic = true")
 	f.run(Request{}, "restart the members first")
+
+	f.write(commonSettings, "quic = true\nmessage-expiry = 'a/#=1h'")
+	if said := f.run(Request{}, "Changed:[a"); strings.Contains(said, "restart the members") {
+		t.Errorf("a setting that is reloaded asks for a restart: %s", said)
+	}
 }
 
 func TestHostWithANewKeyKeepsItsNamesUnlessItGetsOthers(t *testing.T) {

@@ -96,17 +96,18 @@ func (f *fixture) must(err error) {
 }
 
 // run runs setup, whose report must have the given texts.
-func (f *fixture) run(r Request, want ...string) {
+func (f *fixture) run(r Request, want ...string) (said string) {
 	f.t.Helper()
 	report, err := Run(f.t.Context(), f.Config, &r)
 	f.must(err)
 
-	said := filepath.ToSlash(fmt.Sprintf("%+v", report))
+	said = filepath.ToSlash(fmt.Sprintf("%+v", report))
 	for _, text := range want {
 		if !strings.Contains(said, text) {
 			f.t.Errorf("the report lacks %q: %s", text, said)
 		}
 	}
+	return said
 }
 
 // refuse runs setup, which must fail and change nothing.

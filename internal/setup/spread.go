@@ -6,11 +6,13 @@ import (
 	"maps"
 	"os"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
 const memberNote = `This directory is for a member of a cluster, so a node does not run alone with it.
@@ -140,11 +142,21 @@ func (h *host) expects(name string) bool {
 func (s *site) explainRestarts() {
 	getsSettings := func(h *host) bool {
 		name := h.file(config.SettingsFile)
-		return !h.added && !h.Existing && s.draft.digest(name) != digestOf(s.draft.before(name))
+		after, _ := s.draft.read(name)
+		differs := !reflect.DeepEqual(settingsAtStart(s.draft.before(name)), settingsAtStart(after))
+		return !h.added && !h.Existing && differs
 	}
 	isWaitingFollower := func(h *host) bool { return !h.isMember() && getsSettings(h) }
 
 	if slices.ContainsFunc(s.record.Hosts, isWaitingFollower) && slices.ContainsFunc(s.record.members(), getsSettings) {
 		s.notef("for the new settings, restart the members first, one at a time, and then the followers")
 	}
+}
+
+// settingsAtStart returns the settings in a file's text that a node reads only when it starts.
+func settingsAtStart(text []byte) map[string]any {
+	settings := map[string]any{}
+	_ = tomlfile.Decode(config.SettingsFile, text, &settings) // check reports a broken file
+	config.DropReloaded(settings)
+	return settings
 }
