@@ -222,7 +222,7 @@ var descriptions = [...]Description{
 	MessageExpired: {
 		Name:   "message_expired",
 		Cause:  "Messages outlived their expiry or a bridge's max-age, or a half-full or clean bridge skipped them.",
-		Remedy: "If they were still needed, lengthen that time, let subscribers read sooner, give the bridge more room, or remove its keys `clean` and `queue-qos0`, which skip the messages of an outage.",
+		Remedy: "If they were still needed, lengthen that time (the publisher's, or `message-expiry`), or let subscribers read sooner. Give a bridge more room, or remove its keys `clean` and `queue-qos0`, which skip the messages of an outage.",
 	},
 	SessionExpired: {
 		Name: "session_expired", Cause: "A persistent session expired while messages waited for it.",
