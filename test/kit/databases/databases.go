@@ -68,11 +68,14 @@ func (s *Server) RequireCertificate(certFile, keyFile string) {
 func MariaDB(t testing.TB) *Server {
 	t.Helper()
 	s, install := newServer(t, "/usr/bin/mariadb-install-db")
-	common := []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data")}
+
+	// A server that starts deletes all temporary tables in its tmpdir, also those of other servers.
+	common := []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--tmpdir=" + s.dir}
 	if os.Getuid() == 0 {
 		common = append(common, "--user=root")
 	}
 	s.prepare(append([]string{install, "--auth-root-authentication-method=normal", "--skip-test-db"}, common...)...)
+
 	_, port, _ := net.SplitHostPort(s.Addr)
 	socket := "--socket=" + filepath.Join(s.dir, "socket")
 	s.command = append([]string{"/usr/sbin/mariadbd"},
