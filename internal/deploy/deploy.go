@@ -7,6 +7,9 @@
 // The plan also guards against an older copy of the site (copies.go, past.go), and prepares first starts
 // (founding.go, reach.go, probe.go). An upgrade (upgrade.go) and a restore (restore.go) are other runs over the
 // same connections.
+//
+// A run asks several hosts at once, with one goroutine for each (run.each), and waits for all of them. A
+// connection's reader and its pulse end when it is closed.
 package deploy
 
 import (
