@@ -34,15 +34,20 @@ type confirmed struct {
 	ExemptLast  uint64 `json:"exemptLast,omitzero"`
 	Lost        bool   `json:"lost,omitzero"`
 
-	// The highest position that the store has shown from an abandoned end of the stream, and what
-	// Position was when it last showed one. A restore of the cluster abandons that end.
-	Abandoned connector.RecordID `json:"abandoned,omitzero"`
-	Forked    connector.RecordID `json:"forked,omitzero"`
-	Restored  int64              `json:"restored,omitzero"` // tells that restore from later ones
+	fork
 }
 
 // maxConfirmedTarget bounds confirmed.Target, whose name may come from a publisher.
 const maxConfirmedTarget = 256
+
+// presentAt returns what a store has that shows a position, and those of single targets.
+func presentAt(position connector.RecordID, targets targetPositions, rules string) confirmed {
+	present := confirmed{Position: position, Last: position, Rules: rules, Time: time.Now().Unix()}
+	for target, id := range targets {
+		present.add(&connector.Record{ID: id, Target: target}, connector.RecordID{}, rules)
+	}
+	return present
+}
 
 // add records that the store has committed a record, with a position that may be zero.
 func (c *confirmed) add(r *connector.Record, position connector.RecordID, rules string) {
@@ -68,25 +73,6 @@ func (c *confirmed) moveIfCopy(store string, position connector.RecordID) {
 	if c.Store != "" && position != (connector.RecordID{}) && position.Index >= c.First {
 		c.Store = store
 	}
-}
-
-// noteAbandoned records that the store has a position which is not in this stream. That is normal
-// after a restore of the cluster. It reports whether the store has had one of this stream in between.
-func (c *confirmed) noteAbandoned(position connector.RecordID, restored int64) (wentBack bool) {
-	// Each restore uses the indexes again, so an earlier abandoned end says nothing about this one.
-	if restored != c.Restored {
-		c.Abandoned = connector.RecordID{}
-		c.Restored = restored
-	}
-
-	old := !before(c.Abandoned, position) || before(position, c.Position)
-	wentBack = old && before(c.Forked, c.Position)
-
-	c.Forked = c.Position
-	if before(c.Abandoned, position) {
-		c.Abandoned = position
-	}
-	return wentBack
 }
 
 // confirmations is an owner's copy of confirmed. It is safe for concurrent use.

@@ -98,19 +98,3 @@ func TestConfirmationIsNoOlderThanItsRecord(t *testing.T) {
 		t.Errorf("confirmed at %v, ordered at %v", time.Unix(c.Time, 0), ordered)
 	}
 }
-
-func TestOnlyAReturnToAnAbandonedEndCountsAsGoingBack(t *testing.T) {
-	at := func(index uint64) connector.RecordID { return connector.RecordID{Index: index} }
-	c := confirmed{Position: at(10)}
-	if c.noteAbandoned(at(1000), 1) {
-		t.Error("the first restore counts")
-	}
-
-	c.Position = at(50)
-	if restored := c; restored.noteAbandoned(at(80), 2) {
-		t.Error("a second restore counts")
-	}
-	if !c.noteAbandoned(at(900), 1) {
-		t.Error("a snapshot from before the first restore does not count")
-	}
-}

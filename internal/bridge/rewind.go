@@ -56,27 +56,13 @@ func (rw *rewind) omits(r *connector.Record) bool {
 
 // synchronize makes the window continue where a new connection's remote system has stopped.
 func (o *owner) synchronize(ctx context.Context, conn connector.Conn) error {
-	present := confirmed{Position: conn.Committed(), Last: conn.Committed(), Rules: o.rules, Time: time.Now().Unix()}
-	if committer, ok := conn.(connector.PartialCommitter); ok {
-		for target, id := range committer.TargetPositions() {
-			present.add(&connector.Record{ID: id, Target: target}, connector.RecordID{}, o.rules)
-		}
-	}
-
 	o.committed = o.loadTargetPositions(conn)
-	if o.rewind != nil {
-		o.rewind.present = present
-		clear(o.rewind.inspected)
-	}
-
 	if o.plan.Traits.Commits {
-		if err := o.rewindIfBehind(ctx, conn, present); err != nil {
+		if err := o.compare(ctx, conn); err != nil {
 			return err
 		}
-		o.reportIfAbandoned(present.Position)
-		o.confirmFound(present.Position)
 	}
-	o.resume(present.Position)
+	o.resume(conn.Committed())
 
 	if o.rewind == nil {
 		return nil
@@ -84,26 +70,30 @@ func (o *owner) synchronize(ctx context.Context, conn connector.Conn) error {
 	return o.findResent(ctx, &o.rewind.resent)
 }
 
-var errAbandoned = errors.New(
-	"the remote system is back at a state from before this cluster was restored, and may lack the messages since then")
+// compare compares what the remote system has now with what it has confirmed.
+func (o *owner) compare(ctx context.Context, conn connector.Conn) error {
+	var targets targetPositions
+	if committer, ok := conn.(connector.PartialCommitter); ok {
+		targets = committer.TargetPositions()
+	}
+	present := presentAt(conn.Committed(), targets, o.rules)
+	isNew := o.adoptIfNew(present)
 
-// reportIfAbandoned reports a remote system that has returned to a position which is not in this
-// stream. Such a position does not tell which records it has, so a rewind could repeat some.
-func (o *owner) reportIfAbandoned(position connector.RecordID) {
-	// The history keeps all of this stream that is not confirmed yet.
-	abandoned := before(o.confirmations.get().Position, position)
-	if e, err := o.cfg.History.Entry(position.Index); err == nil {
-		abandoned = e.Event != position.Event
+	if last := o.lastInStream(present.Position); last != present.Position {
+		present = presentAt(last, o.committed, o.rules)
 	}
-	if !abandoned {
-		return
+	if o.rewind != nil {
+		o.rewind.present = present
+		clear(o.rewind.inspected)
 	}
 
-	var wentBack bool
-	o.confirmations.update(func(c *confirmed) { wentBack = c.noteAbandoned(position, o.bridges.restored.Load()) })
-	if wentBack && o.showLoss("the restored stream", errAbandoned) {
-		o.log.Warn("remote system went back in time; messages may be lost", zap.Error(errAbandoned))
+	if !isNew {
+		if err := o.rewindIfBehind(ctx, conn, present); err != nil {
+			return err
+		}
 	}
+	o.confirmFound(present.Position)
+	return nil
 }
 
 // confirmFound raises confirmed to the positions of a new connection. They are ahead of it if the
@@ -130,29 +120,34 @@ func (o *owner) recordAt(id connector.RecordID) (*connector.Record, error) {
 	return container.Find(o.appendRecords(nil, id.Index, e), func(r *connector.Record) bool { return r.ID == id }), nil
 }
 
-// rewindIfBehind compares what the remote system has now with what it has confirmed.
-func (o *owner) rewindIfBehind(ctx context.Context, conn connector.Conn, present confirmed) error {
+// adoptIfNew makes confirmed describe a store that the operator has exchanged, and reports whether
+// this is one. Such a store gets only the backlog.
+func (o *owner) adoptIfNew(present confirmed) bool {
 	store := fmt.Sprintf("%.8x", sha256.Sum256([]byte(o.cfg.Cluster+o.plan.Traits.Store)))
 	if o.plan.Traits.Moves {
 		o.confirmations.update(func(c *confirmed) { c.moveIfCopy(store, present.Position) })
 	}
-
-	// A store that the operator has exchanged gets only the backlog.
-	known := o.confirmations.get()
-	if known.Store != store {
-		present.Store = store
-		present.First, _ = o.window.progress()
-		present.ExemptLast = present.First - 1
-		present.ExemptFirst = present.Position.Index
-
-		// The position may be from before a restore of this cluster, whose indexes are used again.
-		if present.Last.Index >= present.First {
-			present.Position = connector.RecordID{}
-			present.Last = connector.RecordID{}
-		}
-		o.confirmations.update(func(c *confirmed) { *c = present })
-		return nil
+	if o.confirmations.get().Store == store {
+		return false
 	}
+
+	present.Store = store
+	present.First, _ = o.window.progress()
+	present.ExemptLast = present.First - 1
+	present.ExemptFirst = present.Position.Index
+
+	// The position may be from before a restore of this cluster, whose indexes are used again.
+	if present.Last.Index >= present.First {
+		present.Position = connector.RecordID{}
+		present.Last = connector.RecordID{}
+	}
+	o.confirmations.update(func(c *confirmed) { *c = present })
+	return true
+}
+
+// rewindIfBehind begins a rewind if the remote system lacks something that it has confirmed.
+func (o *owner) rewindIfBehind(ctx context.Context, conn connector.Conn, present confirmed) error {
+	known := o.confirmations.get()
 
 	// Under other rules, the connection does not return the positions of single targets.
 	behind := before(present.Position, known.Position) || known.Rules == o.rules && before(present.Last, known.Last)

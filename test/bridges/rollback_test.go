@@ -19,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/databases"
 	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
@@ -179,7 +180,7 @@ func (s *location) maintain(args ...string) {
 	}
 }
 
-func TestASnapshotFromBeforeARestoreOfTheClusterIsReported(t *testing.T) {
+func TestASnapshotFromBeforeARestoreOfTheClusterGetsWhatItLacks(t *testing.T) {
 	t.Parallel()
 	redis := remotes.Redis(t)
 	orders := func() []string { return redis.Payloads("orders") }
@@ -207,9 +208,55 @@ func TestASnapshotFromBeforeARestoreOfTheClusterIsReported(t *testing.T) {
 	}
 
 	redis.Crash()
-	s.await("b", "the report", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "was restored") })
+	awaitPayloads(t, orders, "1", "abandoned", "2")
+
+	// The stream passes the snapshot's position.
+	s.say("other", slices.Repeat([]string{"x"}, 2000)...)
 	s.say("out/orders", "3")
-	awaitPayloads(t, orders, "1", "abandoned", "3")
+	awaitPayloads(t, orders, "1", "abandoned", "2", "3")
+	redis.Crash()
+	awaitPayloads(t, orders, "1", "abandoned", "2", "3")
+
+	if b := s.awaitPosition(); b.Lost != nil || strings.Contains(b.Problem, "was restored") {
+		t.Errorf("the bridge reports a loss: %+v", b)
+	}
+}
+
+func TestADumpFromBeforeARestoreOfTheClusterGetsWhatItLacks(t *testing.T) {
+	databases.EachSQL(t, func(t *testing.T, db *databases.Server) {
+		s := start(t, 1, "--keep-stream", "1h")
+		s.bridgeTo(db)
+		s.say("out/a", "1")
+		s.awaitPosition()
+		file := filepath.Join(t.TempDir(), "backup")
+		s.maintain("backup", file)
+
+		s.say("other", slices.Repeat([]string{"x"}, 1000)...)
+		s.say("out/a", "abandoned")
+		s.awaitRows(db, "1", "abandoned")
+		all, positions := db.Dump(), db.Dump("messages_position")
+
+		s.Stop(0)
+		s.maintain("restore", file, s.Dir())
+		s.Restart(0)
+		s.WaitReady(0)
+		want := []string{"1", "2", "abandoned"}
+		s.say("out/a", "2")
+		s.awaitRows(db, want...)
+
+		for _, dump := range []string{all, positions} {
+			s.run("", "pause", "b")
+			db.Run(dump)
+			s.run("", "resume", "b")
+
+			want = slices.Insert(want, len(want)-1, "new")
+			s.say("out/a", "new")
+			s.awaitRows(db, want...)
+		}
+		if b := s.awaitPosition(); b.Lost != nil || b.Refused > 0 {
+			t.Errorf("the bridge has lost or refused messages: %+v", b)
+		}
+	})
 }
 
 func TestARestoreOfTheOtherClusterIsReportedOnce(t *testing.T) {

@@ -1,0 +1,72 @@
+package bridge
+
+import (
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+)
+
+func TestAnAbandonedPositionIsTracedToItsFork(t *testing.T) {
+	type step struct {
+		confirmed, shown uint64
+		restored         int64
+		settled          bool
+
+		want  uint64
+		doubt bool
+	}
+	restore := step{confirmed: 10, shown: 1000, restored: 1, want: 1000}
+	second := step{confirmed: 50, shown: 2000, restored: 2, want: 2000}
+
+	for name, steps := range map[string][]step{
+		"a new connection before the first commit": {
+			restore,
+			{confirmed: 10, shown: 1000, restored: 1, want: 10},
+			{confirmed: 10, shown: 900, restored: 1, want: 10},
+		},
+		"the last position of that end, after a restart": {restore, {confirmed: 50, shown: 1000, restored: 1, want: 10}},
+		"a new store": {{confirmed: 15, shown: 15, restored: 1, settled: true, want: 15}},
+		"a restore of a newer backup": {
+			{confirmed: 500, shown: 50, restored: 2, want: 500, doubt: true},
+			{confirmed: 500, shown: 50, restored: 2, want: 500},
+		},
+		"a snapshot that is ahead of the stream": {
+			restore,
+			{confirmed: 50, shown: 900, restored: 1, settled: true, want: 10},
+			{confirmed: 50, shown: 900, restored: 1, settled: true, want: 10},
+		},
+		"a snapshot that the stream has passed": {
+			restore,
+			{confirmed: 5000, shown: 900, restored: 1, want: 10},
+		},
+		"a snapshot or a power loss": {
+			restore,
+			{confirmed: 50, shown: 60, restored: 1, want: 60, doubt: true},
+			{confirmed: 50, shown: 60, restored: 1, want: 50},
+			{confirmed: 70, shown: 900, restored: 1, want: 900, doubt: true},
+		},
+		"a second restore": {restore, {confirmed: 50, shown: 80, restored: 2, want: 80}},
+		"a snapshot from the second end": {
+			restore, second,
+			{confirmed: 70, shown: 1500, restored: 2, settled: true, want: 50},
+		},
+		"a snapshot from either end": {
+			restore, second,
+			{confirmed: 70, shown: 900, restored: 2, settled: true, want: 50, doubt: true},
+		},
+		"a snapshot from before the second fork": {
+			restore, second,
+			{confirmed: 70, shown: 30, restored: 2, settled: true, want: 30, doubt: true},
+		},
+		"a fork that nobody has recorded": {{confirmed: 70, shown: 30, settled: true, want: 30, doubt: true}},
+	} {
+		var c confirmed
+		for i, s := range steps {
+			c.Position = connector.RecordID{Index: s.confirmed}
+			got, doubt := c.trace(sighting{connector.RecordID{Index: s.shown}, s.restored, s.settled})
+			if got.Index != s.want || doubt != s.doubt {
+				t.Errorf("%s, step %d: index %d and doubt %t, want %d and %t", name, i, got.Index, doubt, s.want, s.doubt)
+			}
+		}
+	}
+}
