@@ -197,7 +197,7 @@ func (o *owner) farApart(ordered, reached uint64) bool {
 // connect keeps a connection to the remote system. It returns an error if this node can no longer
 // read a secret.
 func (o *owner) connect(ctx, alive context.Context) error {
-	connector.WarnOfCertificates(o.cfg.SecretsDir, o.plan.Connector, o.log)
+	connector.WarnOfCertificates(o.cfg.SecretsDir, o.plan.Connector, o.plan.Traits.Encrypted, o.log)
 
 	for await(ctx, func() bool { return o.leased() && !o.state().Paused && time.Now().After(o.notBefore) }) {
 		current, stop := o.untilSecretsChange(ctx)
@@ -283,7 +283,7 @@ func (o *owner) untilSecretsChange(ctx context.Context) (context.Context, func()
 		for pace.Sleep(ctx, time.Second) {
 			if connector.Fingerprint(o.cfg.SecretsDir, o.plan.Connector) != loaded && o.checkFit() == nil {
 				o.log.Info("bridge's secrets have changed; connecting again")
-				connector.WarnOfCertificates(o.cfg.SecretsDir, o.plan.Connector, o.log)
+				connector.WarnOfCertificates(o.cfg.SecretsDir, o.plan.Connector, o.plan.Traits.Encrypted, o.log)
 				end(errNewSecrets)
 			}
 		}

@@ -200,7 +200,7 @@ func (i *Instance) checkBridges() error {
 	plans, err := spec.Parse(file, text)
 	for _, p := range plans {
 		p.LogWarnings(i.config.Topics, i.log)
-		connector.WarnOfCertificates(i.secretsDir(), p.Connector, i.log)
+		connector.WarnOfCertificates(i.secretsDir(), p.Connector, p.Traits.Encrypted, i.log)
 		if _, err := p.Load(builtin.Load, "", i.secretsDir(), nil); err != nil {
 			i.log.Warn("this node cannot take the bridge", zap.String("bridge", p.Name), zap.Error(err))
 		}

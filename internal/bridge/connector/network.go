@@ -96,10 +96,10 @@ func (n *Network) loadTLS(dir string, encrypted bool, warn files.Warn) (*tls.Con
 
 // WarnOfCertificates logs the unused blocks in the PEM files that settings name. Settings.Load does
 // not, because it runs before each attempt to connect.
-func WarnOfCertificates(dir string, s Settings, log *zap.Logger) {
+func WarnOfCertificates(dir string, s Settings, encrypted bool, log *zap.Logger) {
 	named := Security(s)
 	n := Network{CAFile: named["ca-file"], CertFile: named["cert-file"], KeyFile: named["key-file"]}
-	_, _ = n.loadTLS(dir, true, files.WarnIn(log)) // Settings.Load reports any error
+	_, _ = n.loadTLS(dir, encrypted, files.WarnIn(log)) // Settings.Load reports any error
 }
 
 // Lifetimes returns those of the certificates that settings name. It skips files that cannot be read.

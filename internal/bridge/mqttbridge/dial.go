@@ -35,12 +35,12 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	if err != nil {
 		return nil, err
 	}
-	encryption, password, err := s.LoadSecrets(b.Dir, true, s.Password, "password")
+	encryption, password, err := s.LoadSecrets(b.Dir, encrypts(servers[0]), s.Password, "password")
 	if err != nil {
 		return nil, err
 	}
 
-	if s.ALPN != "" {
+	if s.ALPN != "" && encryption != nil {
 		encryption.NextProtos = []string{s.ALPN}
 	}
 	for _, server := range servers {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -39,7 +40,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return connector.Traits{}, errors.New("url: want an address such as https://example.org/path")
 	}
-	traits := connector.Traits{Servers: []string{s.URL}, Encrypted: u.Scheme == "https", EndsLoops: true, Events: true}
+	traits := connector.Traits{Servers: []string{s.URL}, Encrypted: s.encrypts(), EndsLoops: true, Events: true}
 	return traits, cmp.Or(
 		connector.Want(u.User == nil, "url: must not contain a user or password; use secret-headers"),
 		connector.Want(len(b.In) == 0, "in: a webhook only sends"),
@@ -75,7 +76,7 @@ func (s *Settings) checkHeaders() error {
 
 // Load is the connector.Loader for webhooks.
 func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
-	encryption, secret, err := s.LoadSecrets(b.Dir, true, s.Secret, "secret")
+	encryption, secret, err := s.LoadSecrets(b.Dir, s.encrypts(), s.Secret, "secret")
 	if err != nil {
 		return nil, err
 	}
@@ -105,5 +106,7 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		}}, nil
 	}, nil
 }
+
+func (s *Settings) encrypts() bool { return strings.HasPrefix(strings.ToLower(s.URL), "https:") }
 
 func (s *Settings) maxRequests() int { return cmp.Or(s.MaxRequests, 16) }
