@@ -75,10 +75,10 @@ func (s *location) write(name, text string) string {
 	return path
 }
 
-// try runs foxmq bridge.
+// try runs foxmq bridge. A node on a busy machine may need longer than the default timeout.
 func (s *location) try(args ...string) (string, error) {
-	cmd := exec.Command(cluster.Binary(s.t),
-		append(append([]string{"bridge"}, args...), "--admin-addr", s.Nodes[s.at].Admin)...)
+	flags := []string{"--admin-addr", s.Nodes[s.at].Admin, "--timeout", kit.Patience.String()}
+	cmd := exec.Command(cluster.Binary(s.t), slices.Concat([]string{"bridge"}, args, flags)...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

@@ -85,7 +85,9 @@ type shell struct {
 // run returns the output of a program, which must end by itself and without an error.
 func (sh shell) run(program string, args ...string) string {
 	sh.t.Helper()
-	limit := 5 * kit.Patience
+
+	// JavaScript's tests are one program, and name the one that hangs after ten minutes.
+	limit := 11 * kit.Patience
 	if os.Getenv("FOXMQ_LONG") != "" {
 		limit = time.Hour
 	}
