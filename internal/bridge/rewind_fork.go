@@ -38,19 +38,23 @@ func (c *confirmed) trace(s sighting) (position connector.RecordID, doubt bool) 
 	passed := before(s.position, c.Position)
 	wentBack := passed || s.settled && s.position != c.Position
 	sentSince := before(c.Forked, c.Position)
-	sameEnd := s.restored == c.Restored && !before(s.position, c.Forked)
+	sameRestore := s.restored == c.Restored
+	sameEnd := sameRestore && !before(s.position, c.Forked)
 	if sameEnd && !before(c.Abandoned, s.position) && (wentBack || !sentSince) {
 		return c.Forked, sentSince && !before(c.Doubtful, s.position)
 	}
 
-	// A power loss may have abandoned the same indexes again. A rewind would then repeat records.
+	// It may be from an earlier end, which a restore can have erased from this note. But it may also
+	// be from a new power loss, and a rewind would then repeat records.
 	reached := !before(later(c.Abandoned, c.Doubtful), s.position)
-	doubt = wentBack || reached && sentSince && s.restored == c.Restored
+	doubt = wentBack || sentSince && sameRestore && (reached || s.restored != 0)
 
 	// After a restore of a newer backup than the last one, a lower position lacks nothing.
-	c.Forked = c.Position
-	if passed && (reached || s.settled) {
+	if passed && (reached && sameRestore || s.settled) {
 		c.Forked = s.position
+	} else {
+		c.Forked = c.Position
+		c.forgetTargets()
 	}
 
 	if sentSince || !sameEnd {
@@ -63,6 +67,15 @@ func (c *confirmed) trace(s sighting) (position connector.RecordID, doubt bool) 
 	c.Abandoned = later(c.Abandoned, s.position)
 	c.Restored = s.restored
 	return later(c.Forked, s.position), doubt
+}
+
+// forgetTargets drops what single targets have confirmed beyond Position. Their positions in the
+// store are abandoned too, so it would seem to be missing.
+func (c *confirmed) forgetTargets() {
+	if c.Last != c.Position {
+		c.Last = c.Position
+		c.Target = nil
+	}
 }
 
 func later(a, b connector.RecordID) connector.RecordID {

@@ -24,9 +24,15 @@ func TestAnAbandonedPositionIsTracedToItsFork(t *testing.T) {
 			{confirmed: 10, shown: 1000, restored: 1, want: 10},
 			{confirmed: 10, shown: 900, restored: 1, want: 10},
 		},
-		"the last position of that end, after a restart": {restore, {confirmed: 50, shown: 1000, restored: 1, want: 10}},
-		"a new store": {{confirmed: 15, shown: 15, restored: 1, settled: true, want: 15}},
+		"its last position, after a restart": {restore, {confirmed: 50, shown: 1000, restored: 1, want: 10}},
+		"a new store":                        {{confirmed: 15, shown: 15, restored: 1, settled: true, want: 15}},
+		"one backup restored twice, and a snapshot from the first end": {
+			{confirmed: 10, shown: 40, restored: 2, want: 40},
+			{confirmed: 50, shown: 900, restored: 2, want: 900, doubt: true},
+		},
+		"two power losses": {{confirmed: 10, shown: 12, want: 12}, {confirmed: 50, shown: 52, want: 52}},
 		"a restore of a newer backup": {
+			restore,
 			{confirmed: 500, shown: 50, restored: 2, want: 500, doubt: true},
 			{confirmed: 500, shown: 50, restored: 2, want: 500},
 		},
@@ -65,8 +71,18 @@ func TestAnAbandonedPositionIsTracedToItsFork(t *testing.T) {
 			c.Position = connector.RecordID{Index: s.confirmed}
 			got, doubt := c.trace(sighting{connector.RecordID{Index: s.shown}, s.restored, s.settled})
 			if got.Index != s.want || doubt != s.doubt {
-				t.Errorf("%s, step %d: index %d and doubt %t, want %d and %t", name, i, got.Index, doubt, s.want, s.doubt)
+				t.Errorf("%s, step %d: index %d and doubt %t, want %+v", name, i, got.Index, doubt, s)
 			}
+		}
+	}
+}
+
+func TestATargetThatWasAheadInTheBackupLacksNothing(t *testing.T) {
+	c := confirmed{Position: connector.RecordID{Index: 10}, Last: connector.RecordID{Index: 20}}
+	s := sighting{position: connector.RecordID{Index: 1000}, restored: 1}
+	for connection := range 2 {
+		if position, doubt := c.trace(s); doubt || before(position, c.Last) {
+			t.Errorf("connection %d: %v with doubt %t, but %v is confirmed", connection, position, doubt, c.Last)
 		}
 	}
 }
