@@ -13,7 +13,7 @@
 // $foxmq/refused/ (deadletter.go) until an operator sends it again (resend.go). suspect.go finds
 // out whether a message or an outage causes a failure. status.go and problems.go report to
 // operators, and operator.go has their commands. expiry.go skips messages that are too old.
-// confirmed.go and rewind.go send again what a remote system has lost. crash.go restarts a bridge
+// confirmed.go and rewind*.go send again what a remote system has lost. crash.go restarts a bridge
 // after a panic.
 //
 // admit.go refuses clients' messages that loop, or would add to a full backlog. On a follower, that
@@ -29,6 +29,10 @@
 //
 // The methods of Bridges may be called from any goroutine. Observe is called by the goroutine that
 // applies the stream, so it never waits.
+//
+// For its term, an owner has one goroutine each to renew the lease, to read the history, to count
+// the backlog, to watch the dead letters, and to connect and send. owner.run waits for them all.
+// A connection adds one that receives, and one that watches the secrets.
 package bridge
 
 import (

@@ -31,14 +31,18 @@ type sighting struct {
 // trace returns the position to compare with confirmed in place of an abandoned one. It also reports
 // whether the store may lack records that this comparison does not show.
 func (c *confirmed) trace(s sighting) (position connector.RecordID, doubt bool) {
+	sameRestore := s.restored == c.Restored
+	c.Restored = s.restored
 	if s.position == c.Abandoned {
+		if !sameRestore {
+			c.forgetTargets()
+		}
 		return c.Forked, false
 	}
 
 	passed := before(s.position, c.Position)
 	wentBack := passed || s.settled && s.position != c.Position
 	sentSince := before(c.Forked, c.Position)
-	sameRestore := s.restored == c.Restored
 	sameEnd := sameRestore && !before(s.position, c.Forked)
 	if sameEnd && !before(c.Abandoned, s.position) && (wentBack || !sentSince) {
 		return c.Forked, sentSince && !before(c.Doubtful, s.position)
@@ -47,7 +51,8 @@ func (c *confirmed) trace(s sighting) (position connector.RecordID, doubt bool) 
 	// It may be from an earlier end, which a restore can have erased from this note. But it may also
 	// be from a new power loss, and a rewind would then repeat records.
 	reached := !before(later(c.Abandoned, c.Doubtful), s.position)
-	doubt = wentBack || sentSince && sameRestore && (reached || s.restored != 0)
+	mayLack := sentSince || c.Last != c.Position
+	doubt = wentBack || mayLack && sameRestore && (reached || s.restored != 0)
 
 	// After a restore of a newer backup than the last one, a lower position lacks nothing.
 	if passed && (reached && sameRestore || s.settled) {
@@ -59,13 +64,11 @@ func (c *confirmed) trace(s sighting) (position connector.RecordID, doubt bool) 
 
 	if sentSince || !sameEnd {
 		c.Doubtful = later(c.Doubtful, c.Abandoned)
-		c.Abandoned = connector.RecordID{}
 	}
 	if doubt {
 		c.Doubtful = later(c.Doubtful, s.position)
 	}
-	c.Abandoned = later(c.Abandoned, s.position)
-	c.Restored = s.restored
+	c.Abandoned = s.position
 	return later(c.Forked, s.position), doubt
 }
 

@@ -9,6 +9,7 @@ import (
 func TestAnAbandonedPositionIsTracedToItsFork(t *testing.T) {
 	type step struct {
 		confirmed, shown uint64
+		target           uint64 // confirmed by one target alone
 		restored         int64
 		settled          bool
 
@@ -28,6 +29,15 @@ func TestAnAbandonedPositionIsTracedToItsFork(t *testing.T) {
 		"a new store":                        {{confirmed: 15, shown: 15, restored: 1, settled: true, want: 15}},
 		"one backup restored twice, and a snapshot from the first end": {
 			{confirmed: 10, shown: 40, restored: 2, want: 40},
+			{confirmed: 50, shown: 900, restored: 2, want: 900, doubt: true},
+		},
+		"the same, while a target waits": {
+			{confirmed: 10, shown: 40, restored: 2, want: 40},
+			{confirmed: 10, target: 50, shown: 900, restored: 2, want: 900, doubt: true},
+		},
+		"a second restore before any commit": {
+			restore,
+			{confirmed: 10, shown: 1000, restored: 2, want: 10},
 			{confirmed: 50, shown: 900, restored: 2, want: 900, doubt: true},
 		},
 		"two power losses": {{confirmed: 10, shown: 12, want: 12}, {confirmed: 50, shown: 52, want: 52}},
@@ -66,9 +76,11 @@ func TestAnAbandonedPositionIsTracedToItsFork(t *testing.T) {
 		},
 		"a fork that nobody has recorded": {{confirmed: 70, shown: 30, settled: true, want: 30, doubt: true}},
 	} {
-		var c confirmed
+		c := confirmed{Store: "s"}
 		for i, s := range steps {
+			c, _ = splitNote(joinNote(c, "")) // each step may have another owner
 			c.Position = connector.RecordID{Index: s.confirmed}
+			c.Last = connector.RecordID{Index: max(s.confirmed, s.target)}
 			got, doubt := c.trace(sighting{connector.RecordID{Index: s.shown}, s.restored, s.settled})
 			if got.Index != s.want || doubt != s.doubt {
 				t.Errorf("%s, step %d: index %d and doubt %t, want %+v", name, i, got.Index, doubt, s)
@@ -78,11 +90,15 @@ func TestAnAbandonedPositionIsTracedToItsFork(t *testing.T) {
 }
 
 func TestATargetThatWasAheadInTheBackupLacksNothing(t *testing.T) {
-	c := confirmed{Position: connector.RecordID{Index: 10}, Last: connector.RecordID{Index: 20}}
-	s := sighting{position: connector.RecordID{Index: 1000}, restored: 1}
-	for connection := range 2 {
-		if position, doubt := c.trace(s); doubt || before(position, c.Last) {
-			t.Errorf("connection %d: %v with doubt %t, but %v is confirmed", connection, position, doubt, c.Last)
+	c := confirmed{Position: connector.RecordID{Index: 10}}
+	for restored := range int64(2) {
+		c.Last = connector.RecordID{Index: 20}
+		s := sighting{position: connector.RecordID{Index: 1000}, restored: restored + 1}
+
+		for range 2 {
+			if position, doubt := c.trace(s); doubt || before(position, c.Last) {
+				t.Errorf("restore %d: %v with doubt %t, but %v is confirmed", s.restored, position, doubt, c.Last)
+			}
 		}
 	}
 }
