@@ -43,15 +43,16 @@ type deadLetterUsage struct {
 
 func messageSize(m *command.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
-// reserve adds m to the usage and returns true, or returns false if the bridge has no room for
-// another dead letter.
-func (u *deadLetterUsage) reserve(m *command.Message) bool {
+// reserve adds m, which stores l, to the usage and returns true, or returns false if the bridge has
+// no room for another dead letter.
+func (u *deadLetterUsage) reserve(m *command.Message, l *deadLetter) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.atLimit() {
 		return false
 	}
 	u.count, u.bytes = u.count+1, u.bytes+messageSize(m)
+	u.latest = l.summary()
 	return true
 }
 
@@ -91,7 +92,7 @@ func (o *owner) watchDeadLetters(ctx context.Context) {
 		})
 		if count > 0 {
 			l := decodeDeadLetter(newest.Message)
-			latest = printable(fmt.Sprintf("%.100s: %s", strings.ReplaceAll(l.Message.Topic, `"`, "'"), l.Reason))
+			latest = l.summary()
 		}
 		o.deadLetters.mu.Lock()
 		o.deadLetters.count = count
@@ -171,7 +172,7 @@ func (o *owner) retain(id string, l *deadLetter) (*command.Import, error) {
 	}}
 	l.Reason = printable(l.Reason)
 	cmd.Message.Payload, cmd.Message.Properties = l.encode()
-	if !o.deadLetters.reserve(&cmd.Message) {
+	if !o.deadLetters.reserve(&cmd.Message, l) {
 		return nil, errDeadLettersFull
 	}
 	if n := o.refused.Add(1); n&(n-1) == 0 { // log only when the count is a power of two
@@ -248,6 +249,11 @@ type deadLetter struct {
 	Message        command.Message // with its original topic
 	Reason, Client string
 	details
+}
+
+// summary returns the topic and the reason. Only the reason has quotes, which Redact looks for.
+func (l *deadLetter) summary() string {
+	return printable(fmt.Sprintf("%.100s: %s", strings.ReplaceAll(l.Message.Topic, `"`, "'"), l.Reason))
 }
 
 // details are stored as JSON in detailsProperty.
