@@ -30,9 +30,10 @@
 // The methods of Bridges may be called from any goroutine. Observe is called by the goroutine that
 // applies the stream, so it never waits.
 //
-// For its term, an owner has one goroutine each to renew the lease, to read the history, to count
-// the backlog, to watch the dead letters, and to connect and send. owner.run waits for them all.
-// A connection adds one that receives, and one that watches the secrets.
+// For its term, an owner has one goroutine each to renew the lease, to watch the dead letters, and
+// to connect and send. If the bridge sends, two more read the history and count the backlog.
+// owner.run waits for them all. A connection adds one that watches the secrets, and one that
+// receives if that is needed.
 package bridge
 
 import (

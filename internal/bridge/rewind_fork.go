@@ -18,7 +18,7 @@ type fork struct {
 	Forked    connector.RecordID `json:"forked,omitzero"`    // Position when the store showed that end
 	Abandoned connector.RecordID `json:"abandoned,omitzero"` // the highest position that it showed from there
 	Doubtful  connector.RecordID `json:"doubtful,omitzero"`  // positions up to this may be from an earlier end
-	Restored  int64              `json:"restored,omitzero"`  // the cluster's last restore at that time
+	Restored  int64              `json:"restored,omitzero"`  // the cluster's last restore at the last sighting
 }
 
 // sighting is a position of the store that is not in this stream.
