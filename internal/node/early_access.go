@@ -68,6 +68,15 @@ type startFacts struct {
 	recovers     bool // it waits until the members have agreed on a state
 	mayFound     bool // no connected peer's recovery report keeps it from founding a cluster
 	peerLostData bool // a peer has reported that it had data once
+	justFounded  bool // it has learned of the cluster so recently that its peers may still be connecting
+}
+
+// noteFounding records when the node first knows that its cluster exists. The loop calls it before it
+// publishes the status, so that nobody sees that status without the time.
+func (n *Node) noteFounding(next *driver.Status) {
+	if last := n.driverStatus.Load(); (last == nil || last.Founding) && !next.Founding {
+		n.foundedAt.Store(n.cfg.Now())
+	}
 }
 
 func (n *Node) readStartFacts(f *basicFacts) {
@@ -75,15 +84,16 @@ func (n *Node) readStartFacts(f *basicFacts) {
 		return
 	}
 
-	r := &n.recovered
+	r, now := &n.recovered, n.cfg.Now()
 	f.start = startFacts{
-		patienceOver: n.cfg.Now()-n.restoredAt.Load() >= readyPatience,
+		patienceOver: now-n.restoredAt.Load() >= readyPatience,
 		hasState:     n.cfg.CaughtUpBefore && !r.Empty && r.Corrupt == nil,
 		isNew:        r.Empty && n.cfg.Past == "",
 		lostData:     n.lostDataPath() != "",
 		recovers:     n.recovery.Waits(),
 		mayFound:     n.recovery.MayFound(),
 		peerLostData: n.recovery.PeerLostData(),
+		justFounded:  now-n.foundedAt.Load() < readyPatience,
 	}
 }
 
@@ -103,10 +113,12 @@ func (f *basicFacts) earlyAccess() EarlyAccess {
 }
 
 // showsEarlierCluster reports whether the cluster is older than this node's empty disk. Events alone
-// do not show that while there is a quorum, since this node may just have founded the cluster.
+// show that only if no quorum follows. A peer founds a new cluster as soon as it has met all members,
+// which need not have met each other yet.
 func (f *basicFacts) showsEarlierCluster() bool {
 	hasLostData := f.start.peerLostData || f.driver.Memory == driver.Forgotten
-	return hasLostData || !f.driver.Founding && !f.reachesQuorum()
+	knowsCluster := !f.driver.Founding && !f.start.justFounded
+	return hasLostData || knowsCluster && !f.reachesQuorum()
 }
 
 // awaitsFounders reports whether members are missing to found the cluster, and all the others have

@@ -7,6 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/node/liveness"
 )
 
+// EarlyAccess is Host.EarlyAccess for the tests that run a node without a Host.
+func (n *Node) EarlyAccess() EarlyAccess { return n.abilities().earlyAccess }
+
 func TestWhenAStartingNodeServesClients(t *testing.T) {
 	restarted := func(f *facts) {
 		f.start = startFacts{patienceOver: true, hasState: true}
@@ -16,6 +19,12 @@ func TestWhenAStartingNodeServesClients(t *testing.T) {
 	meetsPeer := func(f *facts) {
 		f.connected++
 		f.driver.Peers[f.connected].Connected = true
+	}
+	meetsFounder := func(f *facts) {
+		meetsPeer(f)
+		f.driver.Founding = false
+		f.driver.Absent = nil
+		f.start.justFounded = true
 	}
 
 	// Each case changes the facts of a new member of four, which has met no peer.
@@ -32,6 +41,8 @@ func TestWhenAStartingNodeServesClients(t *testing.T) {
 		"own events":     {func(f *facts) { f.connected = 3; f.driver.Memory = driver.Forgotten }, AccessRevoked},
 		"three are new":  {func(f *facts) { f.connected = 2; f.driver.Absent = []int{3} }, AccessByFiles},
 		"just founded":   {func(f *facts) { f.connected = 3; f.driver = &driver.Status{} }, NoEarlyAccess},
+		"founder first":  {meetsFounder, NoEarlyAccess},
+		"wiped founder":  {func(f *facts) { meetsFounder(f); f.start.peerLostData = true }, AccessRevoked},
 
 		"restarted": {restarted, AccessByState},
 		"quorum":    {func(f *facts) { restarted(f); f.connected = 2 }, NoEarlyAccess},
