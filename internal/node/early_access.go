@@ -68,14 +68,18 @@ type startFacts struct {
 	recovers     bool // it waits until the members have agreed on a state
 	mayFound     bool // no connected peer's recovery report keeps it from founding a cluster
 	peerLostData bool // a peer has reported that it had data once
-	justFounded  bool // it has learned of the cluster so recently that its peers may still be connecting
+	staysCutOff  bool // it has known for directPatience that the cluster exists, and met too few members
 }
 
-// noteFounding records when the node first knows that its cluster exists. The loop calls it before it
-// publishes the status, so that nobody sees that status without the time.
-func (n *Node) noteFounding(next *driver.Status) {
-	if last := n.driverStatus.Load(); (last == nil || last.Founding) && !next.Founding {
-		n.foundedAt.Store(n.cfg.Now())
+// noteCutOff records since when the node knows that the cluster exists, and is connected to too few
+// members. The loop calls it.
+func (n *Node) noteCutOff(s *driver.Status) {
+	isCutOff := !s.Founding && int(n.connected.Load())+1 < n.quorum
+	switch {
+	case !isCutOff:
+		n.cutOffAt.Store(0)
+	case n.cutOffAt.Load() == 0:
+		n.cutOffAt.Store(n.cfg.Now())
 	}
 }
 
@@ -84,7 +88,7 @@ func (n *Node) readStartFacts(f *basicFacts) {
 		return
 	}
 
-	r, now := &n.recovered, n.cfg.Now()
+	r, now, cutOffAt := &n.recovered, n.cfg.Now(), n.cutOffAt.Load()
 	f.start = startFacts{
 		patienceOver: now-n.restoredAt.Load() >= readyPatience,
 		hasState:     n.cfg.CaughtUpBefore && !r.Empty && r.Corrupt == nil,
@@ -93,7 +97,7 @@ func (n *Node) readStartFacts(f *basicFacts) {
 		recovers:     n.recovery.Waits(),
 		mayFound:     n.recovery.MayFound(),
 		peerLostData: n.recovery.PeerLostData(),
-		justFounded:  now-n.foundedAt.Load() < readyPatience,
+		staysCutOff:  cutOffAt != 0 && now-cutOffAt >= int64(directPatience),
 	}
 }
 
@@ -113,12 +117,11 @@ func (f *basicFacts) earlyAccess() EarlyAccess {
 }
 
 // showsEarlierCluster reports whether the cluster is older than this node's empty disk. Events alone
-// show that only if no quorum follows. A peer founds a new cluster as soon as it has met all members,
-// which need not have met each other yet.
+// count only if the node stays without a quorum for a while: a peer founds a new cluster as soon as it
+// has met all members, which need not have met each other yet.
 func (f *basicFacts) showsEarlierCluster() bool {
 	hasLostData := f.start.peerLostData || f.driver.Memory == driver.Forgotten
-	knowsCluster := !f.driver.Founding && !f.start.justFounded
-	return hasLostData || knowsCluster && !f.reachesQuorum()
+	return hasLostData || f.start.staysCutOff && !f.reachesQuorum()
 }
 
 // awaitsFounders reports whether members are missing to found the cluster, and all the others have

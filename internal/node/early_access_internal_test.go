@@ -20,11 +20,10 @@ func TestWhenAStartingNodeServesClients(t *testing.T) {
 		f.connected++
 		f.driver.Peers[f.connected].Connected = true
 	}
-	meetsFounder := func(f *facts) {
+	meetsCluster := func(f *facts) {
 		meetsPeer(f)
 		f.driver.Founding = false
 		f.driver.Absent = nil
-		f.start.justFounded = true
 	}
 
 	// Each case changes the facts of a new member of four, which has met no peer.
@@ -36,13 +35,12 @@ func TestWhenAStartingNodeServesClients(t *testing.T) {
 		"just started":   {func(f *facts) { f.start.patienceOver = false }, NoEarlyAccess},
 		"history file":   {func(f *facts) { f.start.isNew = false }, NoEarlyAccess},
 		"silent peer":    {meetsPeer, NoEarlyAccess},
-		"peer with data": {func(f *facts) { meetsPeer(f); f.driver.Founding = false }, AccessRevoked},
+		"peer with data": {meetsCluster, NoEarlyAccess},
+		"only that peer": {func(f *facts) { meetsCluster(f); f.start.staysCutOff = true }, AccessRevoked},
 		"wiped peer":     {func(f *facts) { f.start.peerLostData = true }, AccessRevoked},
 		"own events":     {func(f *facts) { f.connected = 3; f.driver.Memory = driver.Forgotten }, AccessRevoked},
 		"three are new":  {func(f *facts) { f.connected = 2; f.driver.Absent = []int{3} }, AccessByFiles},
 		"just founded":   {func(f *facts) { f.connected = 3; f.driver = &driver.Status{} }, NoEarlyAccess},
-		"founder first":  {meetsFounder, NoEarlyAccess},
-		"wiped founder":  {func(f *facts) { meetsFounder(f); f.start.peerLostData = true }, AccessRevoked},
 
 		"restarted": {restarted, AccessByState},
 		"quorum":    {func(f *facts) { restarted(f); f.connected = 2 }, NoEarlyAccess},

@@ -8,45 +8,33 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
-// newLocalDispatcher returns a new cluster of four, none of which runs. Member 0 dispatches locally.
-func newLocalDispatcher(t *testing.T) *durable {
-	d := newDurable(t, 4)
-	d.configs[0].DispatchesLocally = true
-	d.configs[0].Prove = true
-	return d
-}
-
-// A peer founds the cluster as soon as it has met all members, which need not have met each other.
-func TestAFounderDoesNotShowAnEarlierCluster(t *testing.T) {
+// Member 3 founds the cluster as soon as it has met all members. Member 0 has met no other one by then.
+func TestEarlyClientsStayWhileTheMembersMeet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newLocalDispatcher(t)
-		d.boot(0)
-		first := d.members[0].node
-		eventually(t, "member 0 serves its clients", func() bool { return first.EarlyAccess() == node.AccessByFiles })
-
-		d.boot(1, 2, 3)
-		d.disconnect(0, 1) // no time has passed, so no message has
-		d.disconnect(0, 2)
-		d.awaitReason(3, "")
-
-		time.Sleep(time.Second)
-		if got := first.EarlyAccess(); got != node.NoEarlyAccess {
-			t.Errorf("the access is %d, want that new clients wait and the others stay", got)
+		d := newDurable(t, 4)
+		d.configs[0].DispatchesLocally = true
+		d.configs[0].Prove = true
+		expectAfter := func(wait time.Duration, want node.EarlyAccess) {
+			t.Helper()
+			time.Sleep(wait)
+			if got := d.members[0].node.EarlyAccess(); got != want {
+				t.Fatalf("after %v more, the access is %d, want %d", wait, got, want)
+			}
 		}
-	})
-}
-
-func TestAClusterThatWasFoundedWithoutAMemberEndsItsEarlyAccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d := newLocalDispatcher(t)
-		d.boot(1, 2, 3)
-		d.found(1)
-		d.load(0, 1, 1)
-		d.halt(2)
-		d.halt(3)
 
 		d.boot(0)
-		late := d.members[0].node
-		eventually(t, "member 0 closes its clients", func() bool { return late.EarlyAccess() == node.AccessRevoked })
+		expectAfter(4*time.Second, node.AccessByFiles)
+
+		stop := d.members[0].stop
+		d.members[0].stop = nil // so that boot connects nobody to it
+		d.boot(1, 2, 3)
+		d.members[0].stop = stop
+		d.connect(0, 3)
+		expectAfter(4*time.Second, node.NoEarlyAccess)
+
+		// Without a quorum, the member cannot tell this cluster from an earlier one.
+		d.halt(1)
+		d.halt(2)
+		expectAfter(2*time.Second, node.AccessRevoked)
 	})
 }

@@ -21,8 +21,8 @@ func (l *loop) publishStatus() {
 	for slot, box := range l.node.peers {
 		s.Peers[slot].Connected = box.connected // only a member's driver knows
 	}
-	l.node.noteFounding(&s)
 	l.node.driverStatus.Store(&s)
+	l.node.noteCutOff(&s)
 
 	l.prover.trackProgress(&s, l.inputsRead)
 	if submitted := l.prover.prove(); submitted {

@@ -116,7 +116,7 @@ type Node struct {
 
 	connected    atomic.Int32                  // how many peers are connected
 	driverStatus atomic.Pointer[driver.Status] // as of the loop's last iteration; nil before the first
-	foundedAt    atomic.Int64                  // when the loop first knew that the cluster exists
+	cutOffAt     atomic.Int64                  // see noteCutOff; 0: the node is not cut off
 
 	// waiting says when the pool's oldest transaction began to wait. It is nil if there is none.
 	waiting atomic.Pointer[oldestTransaction]
