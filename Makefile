@@ -18,9 +18,9 @@ CHECKS := check-lint check-linux check-darwin check-windows check-packaging chec
 
 # With equal settings, the daemon, the checks and the tests share what has been compiled.
 # Tools start with `go run`, because `go tool` ignores these flags.
-SHARING := build $(CHECKS) vuln fmt test test-system test-soaks image manifest test-compose test-packaging compile-packaging
+SHARING := build $(CHECKS) vuln fmt test test-system test-soaks image manifest test-compose test-packaging
 $(SHARING): export CGO_ENABLED := 0
-$(SHARING) test-race compile-race: export GOFLAGS := $(COMPILER) $(shell $(GO) env GOFLAGS) -trimpath
+$(SHARING) test-race: export GOFLAGS := $(COMPILER) $(shell $(GO) env GOFLAGS) -trimpath
 
 # Property tests draw the same cases in every run, except in test-soaks.
 test test-system test-race: export RAPID_SEED = $(SEED)
@@ -31,7 +31,7 @@ EACH = $(MAKE) --keep-going --no-print-directory
 .DEFAULT_GOAL := build
 .PHONY: build dev test test-system check fmt help bench abuse test-race test-arm test-long fuzz vuln chaos chaos-killall restores upgrade-soak \
 	compare lives lives-bugs sim sim-watch sim-latency soak steer image manifest release test-docker test-memory test-install \
-	$(CHECKS) vet-tool test-compose test-packaging test-soaks trust-bugs compile-race compile-packaging
+	$(CHECKS) vet-tool test-compose test-packaging test-soaks trust-bugs
 
 ##@ Every day
 
@@ -103,10 +103,6 @@ abuse: ## what a good client feels of attacks and large messages, and the memory
 # By default, each program under the race detector sleeps for a second before it exits.
 test-race: ## the short tests of every concurrent package under the race detector; ARGS=-short=false runs all their tests
 	CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(SUITES) race $(ARGS)
-
-# The compile- targets only fill Go's cache. .ci/run makes them while other tests wait.
-compile-race:
-	CGO_ENABLED=1 $(GO) list -race -export -test $$($(SUITES) list race) >/dev/null
 
 test-arm: ## under qemu-user: the recorded streams on 64-bit and 32-bit ARM, and a cluster that mixes architectures
 	@sh test/arm.sh
@@ -201,11 +197,6 @@ test-compose:
 
 test-packaging:
 	cd packaging && $(GO) test -vet=off -count=1 -timeout 30m ./...
-
-compile-packaging:
-	$(GO) list -C tools/helm -buildvcs=false -export tool >/dev/null
-	$(GO) list -C packaging -export -test ./... >/dev/null
-	$(GO) list -C packaging -export github.com/goreleaser/nfpm/v2/cmd/nfpm >/dev/null
 
 test-memory: image ## four containers of 512 MB, filled in each way, killed, restarted and emptied
 	$(GO) test -vet=off -count=1 -timeout 60m -v ./test/docker -image foxmq:latest

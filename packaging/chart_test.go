@@ -23,7 +23,7 @@ var update = flag.Bool("update", false, "write the release's number, and kuberne
 const chart = "./helm"
 
 // helmProgram builds Helm, which takes minutes, unless Go's cache has it.
-// Unlike go tool, go build follows GOFLAGS, and so finds what make compile-packaging has compiled.
+// Unlike go tool, go build follows GOFLAGS, and so shares compiled packages with the other tests.
 var helmProgram = sync.OnceValues(func() (string, error) {
 	program, err := filepath.Abs("../bin/tools/helm")
 	if err != nil {

@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # A change gets the targets of .ci/run. The two halves of `make test-long` run each night, and on request.
+        # The two halves of `make test-long` run each night, and on request.
         target: >-
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
           && '["check", "test", "test-system", "test-race", "test-docker"]'
