@@ -19,7 +19,7 @@ import (
 
 func TestAdminListenerFallsBackOnlyFromTheDefaultPort(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes the default port, which make test-docker needs beside the short tests")
+		t.Skip("takes the default port, which a node on this machine may need")
 	}
 
 	first, err := net.Listen("tcp", admin.DefaultAddr)

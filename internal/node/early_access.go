@@ -68,15 +68,15 @@ type startFacts struct {
 	recovers     bool // it waits until the members have agreed on a state
 	mayFound     bool // no connected peer's recovery report keeps it from founding a cluster
 	peerLostData bool // a peer has reported that it had data once
-	staysCutOff  bool // it has known for directPatience that the cluster exists, and met too few members
+	staysCutOff  bool // for directPatience, it has known of the cluster and reached too few members
 }
 
-// noteCutOff records since when the node knows that the cluster exists, and is connected to too few
-// members. The loop calls it.
-func (n *Node) noteCutOff(s *driver.Status) {
-	isCutOff := !s.Founding && int(n.connected.Load())+1 < n.quorum
+// noteCutOff records since when the node knows of the cluster, and reaches too few members. The loop
+// calls it. A node that is starting has no quorum yet, even if enough members are connected.
+func (n *Node) noteCutOff(founding, hasQuorum bool) {
+	reachesEnough := hasQuorum || int(n.connected.Load())+1 >= n.quorum
 	switch {
-	case !isCutOff:
+	case founding, reachesEnough:
 		n.cutOffAt.Store(0)
 	case n.cutOffAt.Load() == 0:
 		n.cutOffAt.Store(n.cfg.Now())

@@ -37,6 +37,7 @@ func TestWhenAStartingNodeServesClients(t *testing.T) {
 		"silent peer":    {meetsPeer, NoEarlyAccess},
 		"peer with data": {meetsCluster, NoEarlyAccess},
 		"only that peer": {func(f *facts) { meetsCluster(f); f.start.staysCutOff = true }, AccessRevoked},
+		"late quorum":    {func(f *facts) { meetsCluster(f); f.start.staysCutOff = true; meetsPeer(f) }, NoEarlyAccess},
 		"wiped peer":     {func(f *facts) { f.start.peerLostData = true }, AccessRevoked},
 		"own events":     {func(f *facts) { f.connected = 3; f.driver.Memory = driver.Forgotten }, AccessRevoked},
 		"three are new":  {func(f *facts) { f.connected = 2; f.driver.Absent = []int{3} }, AccessByFiles},
@@ -58,6 +59,28 @@ func TestWhenAStartingNodeServesClients(t *testing.T) {
 		serves := c.want == AccessByFiles || c.want == AccessByState
 		if a.earlyAccess != c.want || a.stalled != serves {
 			t.Errorf("%s: the access is %d, want %d; stalled: %v", name, a.earlyAccess, c.want, a.stalled)
+		}
+	}
+}
+
+func TestAQuorumEndsTheTimeOfBeingCutOff(t *testing.T) {
+	n := newTestNode(t, 4, nil)
+	for _, step := range []struct {
+		name                string
+		connected           int32
+		founding, hasQuorum bool
+		isCutOff            bool
+	}{
+		{name: "no cluster yet", connected: 1, founding: true},
+		{name: "only the founder", connected: 1, isCutOff: true},
+		{name: "enough members", connected: 2},
+		{name: "one is gone", connected: 1, isCutOff: true},
+		{name: "quorum through a peer", connected: 1, hasQuorum: true},
+	} {
+		n.connected.Store(step.connected)
+		n.noteCutOff(step.founding, step.hasQuorum)
+		if got := n.cutOffAt.Load() != 0; got != step.isCutOff {
+			t.Errorf("%s: cut off is %v", step.name, got)
 		}
 	}
 }

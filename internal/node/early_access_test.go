@@ -9,7 +9,7 @@ import (
 )
 
 // Member 3 founds the cluster as soon as it has met all members. Member 0 has met no other one by then.
-func TestEarlyClientsStayWhileTheMembersMeet(t *testing.T) {
+func TestEarlyClientsStayWhileTheMembersMayStillMeet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
 		d.configs[0].DispatchesLocally = true
@@ -32,7 +32,7 @@ func TestEarlyClientsStayWhileTheMembersMeet(t *testing.T) {
 		d.connect(0, 3)
 		expectAfter(4*time.Second, node.NoEarlyAccess)
 
-		// Without a quorum, the member cannot tell this cluster from an earlier one.
+		// The others never come, so the member cannot tell this cluster from an earlier one.
 		d.halt(1)
 		d.halt(2)
 		expectAfter(2*time.Second, node.AccessRevoked)

@@ -22,7 +22,6 @@ func (l *loop) publishStatus() {
 		s.Peers[slot].Connected = box.connected // only a member's driver knows
 	}
 	l.node.driverStatus.Store(&s)
-	l.node.noteCutOff(&s)
 
 	l.prover.trackProgress(&s, l.inputsRead)
 	if submitted := l.prover.prove(); submitted {
@@ -43,6 +42,7 @@ func (l *loop) publishStatus() {
 
 	l.logForks(&s)
 	l.logQuorum()
+	l.node.noteCutOff(s.Founding, l.quorum)
 }
 
 // logQuorum logs when the node reaches or loses its quorum.
