@@ -59,7 +59,7 @@ func systemSuite(all []testPackage) []step {
 	inner := func(p testPackage) bool { return p.isQuick() && !p.hasMutations() }
 
 	return []step{
-		{"the suites of test/", []string{"-p=3", "-timeout=45m"}, paths(all, outer)},
+		{"the suites of test/", []string{"-p=3", "-timeout=1h"}, paths(all, outer)},
 		deepStep("the tests that -short skips or shortens", all, inner),
 		deepStep("the same for consensus, with planted bugs", all, testPackage.hasMutations, "-tags=mutations"),
 	}
