@@ -28,7 +28,7 @@ jobs:
           && '["check", "test", "test-system", "test-race", "test-docker"]'
           || '["test-soaks", "fuzz"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ (matrix.target == 'test-soaks' || matrix.target == 'fuzz') && 360 || 60 }}
+    timeout-minutes: ${{ (matrix.target == 'test-soaks' || matrix.target == 'fuzz') && 360 || 120 }}
     env:
       CACHE: /var/tmp/foxmq-cache
     steps:
