@@ -295,6 +295,15 @@ var constantCommands = map[string]costlyCommand{
 		}
 		return &command.Release{Connection: 1, PacketID: 1}
 	},
+	"SteerBridge jumps over retained messages": func(p *priced, n int) command.Command {
+		p.bridge()
+		p.retain(n, bridges.RefusedTopics("b")+"%d/x")
+		return &command.SteerBridge{Name: "b", Action: command.Discard}
+	},
+	"Subscribe jumps over retained messages": func(p *priced, n int) command.Command {
+		p.retain(n, "d/%d/k%[1]d")
+		return subscription(1, "d/+/k99", "+/+/k99/#", "d/+")
+	},
 	"Subscribe to more than a batch of retained messages": func(p *priced, n int) command.Command {
 		p.retain(20*n, "r/%05d")
 		return subscription(1, "#")
@@ -563,8 +572,9 @@ var linearCommands = map[string]costlyCommand{
 		return subscription(1, series(n, "%d")...)
 	},
 	"Subscribe passes over retained messages": func(p *priced, n int) command.Command {
-		p.retain(n, "%d/a")
-		return subscription(1, "+/b")
+		p.retain(n, "%d/a/x")
+		p.retain(n, "%d/b/y")
+		return subscription(1, "+/a/y")
 	},
 	"Unsubscribe from groups": func(p *priced, n int) command.Command {
 		p.must(0, subscription(1, series(n, "$share/%d/t")...))
@@ -644,11 +654,6 @@ var linearCommands = map[string]costlyCommand{
 			p.must(0, &command.Import{Name: "b", Term: term, Source: source, Message: news().Message})
 		}
 		return &command.SteerBridge{Name: "b", Action: command.Pause}
-	},
-	"SteerBridge passes over retained messages": func(p *priced, n int) command.Command {
-		p.bridge()
-		p.retain(n, bridges.RefusedTopics("b")+"%d/x")
-		return &command.SteerBridge{Name: "b", Action: command.Discard}
 	},
 	"Approve a long list": func(p *priced, n int) command.Command {
 		list, _ := p.nextList(n / 4)

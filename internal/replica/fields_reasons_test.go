@@ -43,6 +43,8 @@ var mayDiffer = because(map[string]string{
 
 	"it remembers the result of a pure function, whose price is the same without it": `
 		replica.Machine.topics replica.groups.lastKeys`,
+	"it makes searches faster; their results and priced steps are the same without it": `
+		topic.Names.cache`,
 	"it remembers an answer together with its price, and is dropped when rules or nodes change": `
 		replica.trustState.permits .permitsOf`,
 	"it only decides when a map is copied to free memory": `

@@ -178,6 +178,12 @@ var fillers = map[string]filler{
 		names.Lease = nil
 		return p.then(names, &command.ForgetClaims{Connection: 1})
 	},
+	"Subscribe indexes retained messages": func(p *priced, i int) command.Command {
+		const levels = 14
+		p.try(0, publishOf(fmt.Sprint(i, strings.Repeat("/", levels-1)), true, nil))
+		plus := 1 + i%(levels-1)
+		return subscription(1, strings.Repeat("+/", plus)+"x"+strings.Repeat("/+", levels-1-plus))
+	},
 	"Replay": func(p *priced, i int) command.Command {
 		if i == 0 {
 			p.retain(1100, "r/%d")

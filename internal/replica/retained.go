@@ -188,15 +188,23 @@ func (m *Machine) Retained(filter, after string, f func(Retained) bool) {
 // and subtracts their number from *steps. It returns the last topic, from which the caller can
 // continue, and whether there may be more.
 func (m *Machine) SomeRetained(filter, after string, steps *int, f func(Retained) bool) (last string, more bool) {
-	return m.retained.topics.MatchSome(filter, after, steps, func(_ string, e *retainedEntry) bool {
+	return m.retained.topics.MatchSome(topic.Cheapest, filter, after, steps, func(_ string, e *retainedEntry) bool {
 		return f(e.Retained)
 	})
+}
+
+// pricedSearch returns the kind of search for a transaction, whose steps all nodes must agree on.
+func (all *retained) pricedSearch() topic.Search {
+	if all.step.Level < level.JumpingSearches {
+		return topic.Walk
+	}
+	return topic.Jump
 }
 
 func (all *retained) discard(filter string) {
 	var found []*retainedEntry
 	steps := math.MaxInt
-	all.topics.MatchSome(filter, "", &steps, func(_ string, e *retainedEntry) bool {
+	all.topics.MatchSome(all.pricedSearch(), filter, "", &steps, func(_ string, e *retainedEntry) bool {
 		found = append(found, e)
 		return true
 	})

@@ -121,7 +121,7 @@ func (m *Machine) replay(c *cursor, left *batch, res *effect.Result) (more bool)
 	s, via, refused := c.sub.session, c.options.via(""), false
 	steps := left.steps
 	lastSent := c.after
-	c.after, more = m.retained.topics.MatchSome(c.sub.filter, c.after,
+	c.after, more = m.retained.topics.MatchSome(m.retained.pricedSearch(), c.sub.filter, c.after,
 		&left.steps, func(name string, e *retainedEntry) bool {
 			if e.Index > c.index || c.options.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
 				return true

@@ -57,6 +57,16 @@ func TestReplayBatchesEndAtFixedLimits(t *testing.T) {
 	}
 }
 
+func TestASearchJumpsOnlyFromItsLevelOn(t *testing.T) {
+	for at, want := range map[int][]int{level.JumpingSearches - 1: {0, 0}, level.JumpingSearches: {0}} {
+		m := retaining(limit.Defaults, 8192, 1)
+		m.Raise(at)
+		if got := m.batches(1, "+/none"); !slices.Equal(got, want) {
+			t.Errorf("level %d: got %v, want %v", at, got, want)
+		}
+	}
+}
+
 func TestReplaysShareBodiesAndLeaveRetainedRecordsAlone(t *testing.T) {
 	m, changed := retaining(limit.Defaults, 100, 1), records{}
 	m.Flush(func(_, _ []byte) {})

@@ -23,7 +23,7 @@ func (all *sessions) indexPresence(s *session) {
 // SomePresent calls f for the connected clients whose topics $foxmq/presence/CLIENT match a filter.
 // SomeRetained explains the arguments after and steps, and the results.
 func (m *Machine) SomePresent(filter, after string, steps *int, f func(Presence) bool) (last string, more bool) {
-	return m.sessions.present.MatchSome(filter, after, steps, func(_ string, s *session) bool {
+	return m.sessions.present.MatchSome(topic.Cheapest, filter, after, steps, func(_ string, s *session) bool {
 		return f(Presence{s.client, s.user, s.conn.Node, s.connectedAt})
 	})
 }

@@ -204,6 +204,10 @@ const ImportedBridges = Upgrades
 // SQLBridges is the level from which a bridge can write to an SQL table.
 const SQLBridges = Upgrades
 
+// JumpingSearches is the level from which a search for retained messages takes no step for most
+// topics that do not match.
+const JumpingSearches = Upgrades
+
 // The features of level Upgrades.
 const (
 	ShortIsolation = Upgrades // a blamed job runs alone only for its last attempt, and only for a while

@@ -2,7 +2,6 @@ package topic
 
 import (
 	"iter"
-	"math"
 	"slices"
 	"strings"
 )
@@ -13,6 +12,7 @@ import (
 type Names[V any] struct {
 	chunks [][]named[V] // sorted; no chunk is empty
 	size   int
+	cache  searchCache
 }
 
 type named[V any] struct {
@@ -85,6 +85,7 @@ func (n *Names[V]) Set(name string, value V) bool {
 	}
 
 	n.size++
+	n.cache.update((*nameIndex).add, name)
 	if len(n.chunks) == 0 {
 		n.chunks = [][]named[V]{nil}
 	}
@@ -110,6 +111,7 @@ func (n *Names[V]) Delete(name string) bool {
 	}
 
 	n.size--
+	n.cache.update((*nameIndex).remove, name)
 	n.chunks[p.chunk] = slices.Delete(n.chunks[p.chunk], p.at, p.at+1)
 	n.merge(p.chunk)
 	return true
@@ -125,52 +127,6 @@ func (n *Names[V]) merge(c int) {
 		n.chunks[c] = append(slices.Clone(chunk), n.chunks[c+1]...)
 		n.chunks = slices.Delete(n.chunks, c+1, c+2)
 	}
-}
-
-// Match calls f with each name that is greater than the argument after and matches a valid filter,
-// in order, until f returns false. Pass "" as that argument at first; to continue, pass the last
-// name that f received. f must not change n.
-//
-// It skips ranges of names that cannot match, so its time grows with the matches and the distinct
-// levels under a +, not with all names.
-func (n *Names[V]) Match(filter, after string, f func(name string, value V) bool) {
-	steps := math.MaxInt
-	n.MatchSome(filter, after, &steps, f)
-}
-
-// MatchSome calls f with matching names greater than the argument after, but examines at most
-// *steps names, and subtracts their number from *steps. It returns the name to continue from, and
-// whether there may be more.
-func (n *Names[V]) MatchSome(
-	filter, after string, steps *int, f func(name string, value V) bool,
-) (last string, more bool) {
-	p, found := n.find(after)
-	if found {
-		p.at++
-	}
-
-	for *steps > 0 {
-		*steps--
-		e := n.entry(&p)
-		if e == nil {
-			return after, false
-		}
-		bound, ok := successor(filter, e.name)
-		if !ok {
-			return after, false
-		}
-
-		after = e.name
-		switch {
-		case bound != e.name:
-			p, _ = n.find(bound)
-		case !f(e.name, e.value):
-			return after, true
-		default:
-			p.at++
-		}
-	}
-	return after, true
 }
 
 // All returns all names and values in order. n must not be changed meanwhile.

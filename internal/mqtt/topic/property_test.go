@@ -196,7 +196,7 @@ func TestNamesMatchesStepByStep(t *testing.T) {
 		for after, more := "", true; more; {
 			most := rapid.IntRange(1, 3).Draw(t, "steps")
 			steps := most
-			after, more = names.MatchSome(filter, after, &steps, func(name string, value int) bool {
+			after, more = names.MatchSome(Jump, filter, after, &steps, func(name string, value int) bool {
 				got = append(got, fmt.Sprint(name, " ", value))
 				return value%3 > 0
 			})

@@ -8,6 +8,7 @@
 // # Concurrency
 //
 // Trie and Names have no locks: each belongs to one goroutine, or is guarded by its owner's lock.
+// Even a search may change them.
 package topic
 
 import (

@@ -55,7 +55,9 @@ func (all *Table) From(prefix, from string) (v View, ok bool) {
 // Some calls f for the claims whose topics $foxmq/holder/NAME match a filter. The method
 // topic.Names.MatchSome explains the arguments after and steps, and the results.
 func (all *Table) Some(filter, after string, steps *int, f func(View) bool) (last string, more bool) {
-	return all.lines.MatchSome(filter, after, steps, func(_ string, l *line) bool { return f(all.viewLine(l)) })
+	return all.lines.MatchSome(topic.Cheapest, filter, after, steps, func(_ string, l *line) bool {
+		return f(all.viewLine(l))
+	})
 }
 
 // IsFirst reports whether the client holds a name, or has lost it so recently that it may resume it.
