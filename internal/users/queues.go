@@ -72,7 +72,7 @@ func (r *Rules) MayTake(user, client, queue, topic string) bool {
 // before returns the subscribe rules that precede the allowing rule r.subscribe[at], with that rule
 // as their default.
 func (r *Rules) before(at int) *Rules {
-	return &Rules{subscribe: r.subscribe[:at], otherwise: r.subscribe[at]}
+	return &Rules{subscribe: r.subscribe[:at], otherwise: r.subscribe[at], indexes: r.indexes}
 }
 
 // queueRule returns the index in r.subscribe and the PART of the first check that names the queue
@@ -83,7 +83,7 @@ func (r *Rules) queueRule(
 ) (at int, part string) {
 	live := strings.TrimSuffix(queue, topic.DeadSuffix)
 	at = -1
-	for i := range r.subscribe {
+	for i := range r.toJoin(who, queue, live) {
 		c := &r.subscribe[i]
 		rest := "#"
 		wild := false

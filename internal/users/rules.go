@@ -50,6 +50,7 @@ type Rules struct {
 	publish, subscribe []check
 	otherwise          check    // the default, which decides if no rule matches
 	oddFilters         []string // filters with unknown placeholders, as they were written
+	indexes            *indexes // nil if the lists are short
 	unconfigured       bool     // there are no permissions at all, so the default also allows guarded topics
 }
 
@@ -140,6 +141,7 @@ func (r *Rules) add(one *Rule, origin int) error {
 		c.cases |= c.cases >> 3 // subscriptions have no RETAIN
 		r.subscribe = append(r.subscribe, c)
 	}
+	r.keepIndexes()
 	return nil
 }
 
@@ -252,7 +254,7 @@ func (r *Rules) MayBid(user, client, topic string, qos byte) bool {
 // publishing returns the check that decides whether the client may publish to the topic.
 func (r *Rules) publishing(who names, name string, in cases) *check {
 	guard := publishGuardOf(name)
-	for i := range r.publish {
+	for i := range r.toPublish(who, name) {
 		// A topic name, as a filter, matches only itself.
 		if c := &r.publish[i]; c.cases&in != 0 && c.passes(guard) && c.covers(who, name) {
 			return c
@@ -289,7 +291,7 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 	}
 
 	guard := guardOf(filter)
-	for i := range r.subscribe {
+	for i := range r.toSubscribe(who, filter) {
 		c := &r.subscribe[i]
 		switch {
 		case c.cases&in == 0 || !c.passes(guard):
@@ -311,7 +313,7 @@ func (r *Rules) MayReceive(user, client, name string) bool {
 	who := names{user, client}
 	left := unretained
 	guard := guardOf(name)
-	for i := range r.subscribe {
+	for i := range r.toSubscribe(who, name) {
 		c := &r.subscribe[i]
 		if c.cases&left == 0 || c.exact && !c.allow || !c.passes(guard) || !c.covers(who, name) {
 			continue
@@ -407,7 +409,7 @@ func (r *Rules) MayAskReceipt(user, client, request string, qos byte) bool {
 // receiptRule returns the first check below topic.ReceiptPrefix that matches the request, or nil.
 func (r *Rules) receiptRule(who names, request string, in cases) *check {
 	request = normalizePosition(request)
-	for i := range r.subscribe {
+	for i := range r.toSubscribe(who, topic.ReceiptPrefix+"#") {
 		c := r.subscribe[i]
 		if c.cases&in == 0 || !strings.HasPrefix(c.filter, topic.ReceiptPrefix) || c.exact && c.filter != request {
 			continue
