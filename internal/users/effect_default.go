@@ -13,8 +13,11 @@ func LeavesDollarTopicsOpen(list []Rule, open bool) bool {
 		return false
 	}
 	rules, err := NewRules(list, open)
-	return err == nil && rules.openDenial() != nil
+	return err == nil && rules.LeavesDollarTopicsOpen()
 }
+
+// LeavesDollarTopicsOpen reports whether the rules deny an action on #, while the default allows.
+func (r *Rules) LeavesDollarTopicsOpen() bool { return r.openDenial() != nil }
 
 // openDenial returns a check that denies an action on all ordinary topics while the default allows, or nil.
 func (r *Rules) openDenial() *check {

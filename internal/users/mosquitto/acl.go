@@ -2,6 +2,7 @@ package mosquitto
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,13 +13,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// acl is the content of an ACL file. It is immutable.
+// acl is the content of an ACL file. It is immutable, except for the field sharing.
 type acl struct {
 	anonymous rights
 	users     map[string]*rights
 	patterns  rights // the pattern lines, which apply to all clients and may contain %c and %u
 
 	reserved []placedRule // the lines whose topic begins with $, which may have no effect
+
+	sharing sharing
 }
 
 // rights are a group of topic or pattern lines. Denials are applied first, wherever they are in
@@ -32,6 +35,8 @@ func (r *rights) add(rule users.Rule) {
 		r.denied = append(r.denied, rule)
 	}
 }
+
+func (r *rights) len() int { return len(r.denied) + len(r.allowed) }
 
 // parseACL parses an ACL file. As in Mosquitto, words are separated by spaces only, and # begins a
 // comment only at the start of a line.
@@ -77,6 +82,8 @@ func parseACL(path string, data []byte) (*acl, error) {
 			return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
 		}
 	}
+
+	a.sharing.read(&a.patterns)
 	return a, nil
 }
 
@@ -104,14 +111,19 @@ func parseRule(s string) (users.Rule, error) {
 	return r, nil
 }
 
+// of returns the topic lines of a user.
+func (a *acl) of(user string) *rights {
+	if user == "" {
+		return &a.anonymous
+	}
+	return cmp.Or(a.users[user], &rights{})
+}
+
 // rules returns a client's rules. The first rule that matches decides, and an action that no rule
 // matches is denied. An anonymous client's user is "". As in Mosquitto, the pattern lines come
 // after the user's topic lines, so they cannot deny what a topic line allows.
 func (a *acl) rules(v Version, user, client string) []users.Rule {
-	own := &a.anonymous
-	if user != "" {
-		own = cmp.Or(a.users[user], &rights{})
-	}
+	own := a.of(user)
 	list := []users.Rule{}
 	add := func(r users.Rule, filled string) {
 		if r.Allow && strings.HasPrefix(filled, "$") && !strings.HasPrefix(r.Filter, "$") {
@@ -138,8 +150,18 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 			add(r, names.Replace(r.Filter))
 		}
 	}
-	if widens && len(a.patterns.denied)+len(a.patterns.allowed) > 0 {
+	if widens && a.patterns.len() > 0 {
 		return append(list, denyAll)
+	}
+	return list
+}
+
+// rulesOfAnyClient returns a user's rules with %c for the client ID.
+func (a *acl) rulesOfAnyClient(v Version, user string) []users.Rule {
+	client := rand.Text() // no filter contains it
+	list := a.rules(v, user, client)
+	for i := range list {
+		list[i].Filter = strings.ReplaceAll(list[i].Filter, client, "%c")
 	}
 	return list
 }

@@ -124,6 +124,15 @@ func (f *Files) Rules(user, client string) (list []users.Rule, open bool) {
 	return a.rules(f.version, user, client), false
 }
 
+// RulesOfAnyClient returns a user's rules with %c for the client ID. Without an ACL file, open is true.
+func (f *Files) RulesOfAnyClient(user string) (list []users.Rule, open bool) {
+	a := f.rights.Load()
+	if a == nil {
+		return nil, true
+	}
+	return a.rulesOfAnyClient(f.version, user), false
+}
+
 // logins is the content of a password file. It is immutable.
 type logins struct {
 	// By user name; a nil value means that the user's line is invalid, so no password is accepted.

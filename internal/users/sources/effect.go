@@ -40,7 +40,7 @@ func (s *Sources) WithoutACL() (names []string) {
 // warnOfGrant logs what the broker cannot tell from a complete grant: that the source's default
 // undoes a denial, and the rules that Grant.add has left out.
 func (m *managed) warnOfGrant(l *Login, g *Grant) {
-	if users.LeavesDollarTopicsOpen(g.Rules, !g.Closed) && m.warned.Allow("#") {
+	if !g.Closed && g.compiled().LeavesDollarTopicsOpen() && m.warned.Allow("#") {
 		m.log.Warn(users.OpenDollarTopics, zap.String("source", m.name),
 			zap.String("hint", `set default = "deny" for the source`))
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
@@ -76,19 +77,20 @@ func (m *managed) explain(g *Grant, q *users.Question) (may bool, why string, er
 	if err != nil {
 		return false, "", err
 	}
-	rules, err := users.NewRules(g.Rules, !g.Closed)
-	if err != nil {
-		return false, "", err
-	}
-	may, why = rules.Explain(q, func(number int) string {
+	may, why = g.compiled().Explain(q, func(number int) string {
 		switch {
 		case g.Superuser:
 			return fmt.Sprintf("superuser of source %q", m.name)
 		case number == 0:
 			return fmt.Sprintf("no rule matches in source %q", m.name)
 		}
-		rule, _ := json.Marshal(g.Rules[number-1]) // never fails
-		return fmt.Sprintf("rule %d in source %q: %s", number, m.name, rule)
+
+		rule := g.Rules[number-1]
+		if g.shared != nil {
+			rule.Filter = strings.ReplaceAll(rule.Filter, "%c", q.Client)
+		}
+		text, _ := json.Marshal(rule) // never fails
+		return fmt.Sprintf("rule %d in source %q: %s", number, m.name, text)
 	})
 	return may, why, nil
 }

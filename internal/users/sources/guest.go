@@ -16,7 +16,7 @@ func withGuest(l *Login, g *Grant) *Grant {
 
 	var rights users.Rights = g.Account
 	if g.Account == nil {
-		rights, _ = users.NewRules(g.Rules, !g.Closed) // complete has checked them
+		rights = g.compiled()
 	}
 
 	// If the source gives a certificate another name, both names count.

@@ -181,8 +181,12 @@ func (m *managed) complete(g *Grant) (*Grant, error) {
 		return nil, because(ErrWrong, "the login expired at %s", g.Expires.UTC().Format(time.RFC3339))
 	}
 	whole := *g
-	whole.Rules = append([]users.Rule{}, g.Rules...) // must not be nil: with nil rules, permissions.toml would apply
 	whole.Closed = g.Closed || !m.allow
+	if g.shared != nil {
+		return &whole, nil // its rules are valid, and nobody changes them
+	}
+
+	whole.Rules = append([]users.Rule{}, g.Rules...) // must not be nil: with nil rules, permissions.toml would apply
 	if g.Superuser {
 		whole.Rules, whole.Closed = users.SuperuserRules(), false
 	}

@@ -99,8 +99,9 @@ func (m *mosquittoSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 // user in the file who has shown a certificate needs no password.
 func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, error) {
 	if m.unlisted == unlistedAnonymous && !l.NeedsUser {
-		rules, open := m.files.Rules("", l.ClientID)
-		return &Grant{Rules: rules, Superuser: open, Anonymous: true}, nil
+		g := m.grant("", l.ClientID)
+		g.Anonymous = true
+		return g, nil
 	}
 	h, listed, known := m.files.User(l.User)
 
@@ -112,8 +113,19 @@ func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, err
 	case listed && !l.Certified && (!known || proven == nil || !h.Equal(proven)):
 		return nil, ErrWrong
 	}
-	rules, open := m.files.Rules(l.User, l.ClientID)
-	return &Grant{Rules: rules, Superuser: open, hash: proven}, nil
+	g := m.grant(l.User, l.ClientID)
+	g.hash = proven
+	return g, nil
+}
+
+// grant returns a grant with the client's rules.
+func (m *mosquittoSource) grant(user, client string) *Grant {
+	if shared := m.files.Shared(user, client); shared != nil {
+		return &Grant{Rules: shared.List, shared: shared}
+	}
+
+	rules, open := m.files.Rules(user, client)
+	return &Grant{Rules: rules, Superuser: open}
 }
 
 func (m *mosquittoSource) takesCertified() bool {
@@ -124,9 +136,8 @@ func (m *mosquittoSource) takesCertified() bool {
 func (s *Sources) MosquittoRules(source, user, client string) (rules *users.Rules) {
 	for _, m := range s.all() {
 		if l, ok := m.source.(*mosquittoSource); ok && m.name == source {
-			list, open := l.files.Rules(user, client)
-			if g, err := m.complete(&Grant{Rules: list, Superuser: open}); err == nil {
-				rules, _ = users.NewRules(g.Rules, !g.Closed) // complete has checked them
+			if g, err := m.complete(l.grant(user, client)); err == nil {
+				rules = g.compiled()
 			}
 		}
 	}
@@ -179,7 +190,8 @@ type rights struct {
 	changes uint64 // the value of Sources.changes when the source was asked
 	stands  bool
 	rules   *users.Rules
-	source  *mosquittoSource // gave the rules; nil if none has
+	source  *mosquittoSource  // gave the rules; nil if none has
+	shared  *mosquitto.Shared // has the rules, or nil; the files keep it only while somebody else does
 }
 
 // withAccount returns the grant with an Account added if the source is a mosquittoSource.
@@ -198,7 +210,7 @@ func (s *Sources) withAccount(m *managed, l *Login, g *Grant) *Grant {
 	nothing, _ := users.NewRules(nil, false)
 
 	// Marked as outdated, since the grant may be from the cache.
-	a.rights.Store(&rights{changes: s.changes.Load() - 1, rules: nothing})
+	a.rights.Store(&rights{changes: s.changes.Load() - 1, rules: nothing, shared: g.shared})
 	followed := *g
 	followed.Account = a
 	return &followed
@@ -210,7 +222,7 @@ func (a *Account) current() *rights {
 	if r.changes == changes {
 		return r
 	}
-	r = &rights{changes, r.stands, r.rules, r.source}
+	r = &rights{changes, r.stands, r.rules, r.source, r.shared}
 	for _, m := range a.sources.all() {
 		if l, ok := m.source.(*mosquittoSource); ok && m.name == a.source {
 			g, err := l.recheck(&a.login, a.hash)
@@ -220,7 +232,8 @@ func (a *Account) current() *rights {
 			r.stands = err == nil && m.serves(a.login.Listener)
 			if r.stands {
 				r.source = l
-				r.rules, _ = users.NewRules(g.Rules, !g.Closed) // complete has checked them
+				r.rules = g.compiled()
+				r.shared = g.shared
 			}
 		}
 	}
@@ -228,14 +241,18 @@ func (a *Account) current() *rights {
 	return r
 }
 
-// PerClient implements users.Rights. It asks the files, since the account's rules have the id filled in.
+// PerClient implements users.Rights. It asks the files, unless the rules are shared, since the
+// account's own rules have the id filled in.
 func (a *Account) PerClient(user string) []string {
-	source := a.current().source
-	if source == nil {
+	r := a.current()
+	if r.source == nil {
 		return nil
 	}
+	if r.shared != nil {
+		return r.rules.PerClient(user)
+	}
 
-	list, _ := source.rulesOfAnyClient(a.login.User)
+	list, _ := r.source.files.RulesOfAnyClient(a.login.User)
 	rules, err := users.NewRules(list, false)
 	if err != nil {
 		return []string{"#"}

@@ -1,7 +1,6 @@
 package sources
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,7 +28,7 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 			"keep the sources, or replace their key listeners by access rules")
 	}
 
-	rules, open := source.rulesOfAnyClient(name)
+	rules, open := source.files.RulesOfAnyClient(name)
 	if open {
 		u.Superuser = true
 		return true, nil
@@ -51,16 +50,6 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 	}
 	u.Rules = rules
 	return true, nil
-}
-
-// rulesOfAnyClient returns a user's rules with %c for the client ID. Without an ACL file, open is true.
-func (m *mosquittoSource) rulesOfAnyClient(user string) (rules []users.Rule, open bool) {
-	client := rand.Text() // no filter contains it
-	rules, open = m.files.Rules(user, client)
-	for i := range rules {
-		rules[i].Filter = strings.ReplaceAll(rules[i].Filter, client, "%c")
-	}
-	return rules, open
 }
 
 // mosquittoOf returns the first of Mosquitto's sources that decides a user's logins by password,

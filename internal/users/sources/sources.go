@@ -26,6 +26,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/mosquitto"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -126,6 +127,18 @@ type Grant struct {
 	hash *passwords.Hash // the hash that a mosquittoSource verified the password against; nil if no password was needed
 
 	dropped []users.Rule // rules for $share/ that the source gave, and that are not in Rules
+
+	shared *mosquitto.Shared // has Rules, if the user's other clients get the same; else nil
+}
+
+// compiled returns the rules of a grant that managed.complete has checked.
+func (g *Grant) compiled() *users.Rules {
+	if g.shared != nil {
+		return g.shared.Rules(!g.Closed)
+	}
+
+	rules, _ := users.NewRules(g.Rules, !g.Closed)
+	return rules
 }
 
 // Proves reports whether the source has accepted a password or token of the login, and not just
