@@ -302,7 +302,7 @@ var constantCommands = map[string]costlyCommand{
 	},
 	"Subscribe jumps over retained messages": func(p *priced, n int) command.Command {
 		p.retain(n, "d/%d/k%[1]d")
-		return subscription(1, "d/+/k99", "+/+/k99/#", "d/+")
+		return subscription(1, "d/+/k200", "+/+/k200/#", "d/+")
 	},
 	"Subscribe to more than a batch of retained messages": func(p *priced, n int) command.Command {
 		p.retain(20*n, "r/%05d")

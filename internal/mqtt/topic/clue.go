@@ -5,17 +5,18 @@ import "strings"
 // A clue is one thing that a filter demands of a name, apart from its beginning. Sorted names show
 // only where a beginning is; a nameIndex finds the next name that fits a clue.
 //
-// Which clues a filter has decides how many steps a search takes, and so is part of the machine level.
+// A filter's clues decide how many steps a search takes, so they are part of the machine level.
 type clue struct {
 	column      int    // the part of a name that it is about
 	text        string // what a name must have there; "" in the column byLength
 	least, most int    // bounds of the name's length, as lengthOf returns it
 }
 
-// The columns. Those from 1 to deepest are for the level at that depth; the first level has depth 0.
+// The columns. Those from 1 to deepest are for the level at that depth, counted from 0.
+// They are few, so that a name in all of them still takes less than twice its counted bytes.
 const (
 	byLength    = 0 // the number of levels
-	deepest     = 11
+	deepest     = 7
 	byLastLevel = deepest + 1 // the last level together with the number of levels
 	columns     = byLastLevel + 1
 )

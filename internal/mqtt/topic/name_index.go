@@ -157,8 +157,8 @@ func (x *nameIndex) remove(name string) {
 	x.free = append(x.free, removed.number())
 }
 
-// halfEmpty reports whether most of the index's memory is for names that are gone.
-func (x *nameIndex) halfEmpty() bool { return 2*len(x.free) > len(x.names) }
+// wasteful reports whether more than a quarter of the numbers are free.
+func (x *nameIndex) wasteful() bool { return 4*len(x.free) > len(x.names) }
 
 // placesOf returns the existing columns into which a name belongs, with its key in each.
 func (x *nameIndex) placesOf(name string) iter.Seq2[*postings, uint32] {

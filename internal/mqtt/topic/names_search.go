@@ -141,7 +141,7 @@ func (c *searchCache) update(change func(*nameIndex, string), name string) {
 
 	change(c.index, name)
 	c.grace--
-	if c.grace <= 0 || c.index.halfEmpty() {
+	if c.grace <= 0 || c.index.wasteful() {
 		*c = searchCache{}
 	}
 }

@@ -24,7 +24,7 @@ func search(names *Names[int], how Search, filter string, slice int) (found, pau
 	return found, pauses, taken
 }
 
-// A node that has loaded its names must count the same steps as one whose index has seen many changes.
+// A node that has loaded its names must count the same steps as one whose index has often changed.
 func TestJumpsDependOnlyOnTheNames(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	draw := func(wild bool) string {

@@ -124,7 +124,8 @@ func (f *Files) Rules(user, client string) (list []users.Rule, open bool) {
 	return a.rules(f.version, user, client), false
 }
 
-// RulesOfAnyClient returns a user's rules with %c for the client ID. Without an ACL file, open is true.
+// RulesOfAnyClient returns a user's rules with %c for the client ID. Without an ACL file,
+// open is true.
 func (f *Files) RulesOfAnyClient(user string) (list []users.Rule, open bool) {
 	a := f.rights.Load()
 	if a == nil {
