@@ -179,7 +179,7 @@ var fillers = map[string]filler{
 		return p.then(names, &command.ForgetClaims{Connection: 1})
 	},
 	"Subscribe indexes retained messages": func(p *priced, i int) command.Command {
-		const levels = 14
+		const levels = 9 // enough for every column of the index
 		p.try(0, publishOf(fmt.Sprint(i, strings.Repeat("/", levels-1)), true, nil))
 		plus := 1 + i%(levels-1)
 		return subscription(1, strings.Repeat("+/", plus)+"x"+strings.Repeat("/+", levels-1-plus))
