@@ -98,6 +98,8 @@ func (l *loop) config() driver.Config {
 		Ahead:     n.cfg.Clock.Ahead,
 		Filled:    n.cfg.Now,
 		Link:      l.link,
+		Refills:   func() bool { return n.Level() >= level.Refills },
+		Count:     n.pool.Count,
 		Engine:    consensus.Config{SnapshotEvery: snapshotEvery, Alone: true},
 		Policy:    n.cfg.Policy,
 		Limits:    n.eventLimits(),

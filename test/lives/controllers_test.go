@@ -55,6 +55,9 @@ var controllers = []struct {
 	{"pause", "test/lives", "TestThinLinkIsNotOutrun", []substitution{{
 		"internal/consensus/driver/pause.go", "min(longest, maxPause)", "0",
 	}}},
+	{"refill", "test/sim", "TestFullWindowsTakeTwoRounds", []substitution{{
+		"internal/consensus/driver/refill.go", "{ return round%2 == 0 }", "{ return false }",
+	}}},
 	{"reply", "test/sim", "TestRepliesLeaveRoomOnAThinLink", []substitution{{
 		"internal/consensus/driver/reply.go", "m.Limit = d.replyLimit(peer)", "m.Limit = defaultMessageBytes",
 	}}},

@@ -116,6 +116,8 @@ func (h *host) config() driver.Config {
 		Durable: w.sc.Found,
 		Coin:    coin,
 		Link:    h.link,
+		Refills: func() bool { return true },
+		Count:   func() int { return len(h.source.queue) - h.source.next },
 		Sign:    func(e *event.Event) error { e.Signature[1] = coin(); return nil },
 		Engine: consensus.Config{
 			Mutation: w.sc.Mutation, Observer: observer{h}, SnapshotEvery: w.sc.SnapshotEvery,

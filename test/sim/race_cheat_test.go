@@ -16,6 +16,7 @@ type tricks struct {
 	hidesLonger float64 // and so much later still
 	lies        bool    // they date their bid early, and the cue late
 	slows       bool    // between races they confirm events late, so that the others slow down
+	marks       bool    // they make the others wait for refills that never come
 }
 
 // Times of a cheat. All but confirmationLag are in δ.
@@ -46,6 +47,8 @@ func newCheat(r *racer, tricks tricks) *cheat {
 
 	config := r.config()
 	config.Ahead = func() int64 { return c.ahead }
+	config.Refills = nil // it waits for nobody, and its driver leaves the coin as it is
+	config.Coin = c.coin
 	if c.hides {
 		// Only SetPace makes it wait for its next event.
 		config.Policy = driver.Policy{MinInterval: 1, MaxInterval: 1, MaxAverageInterval: 1, MaxUnechoed: 1000}
@@ -54,6 +57,17 @@ func newCheat(r *racer, tricks tricks) *cheat {
 
 	c.awaitCue()
 	return c
+}
+
+// coin sets the mark of a refill in every second round. A mark in the others would end the wait.
+func (c *cheat) coin() byte {
+	const mark = 1 << 1
+
+	coin := byte(c.random.Uint32()) &^ mark
+	if c.marks && c.driver.Engine().Pending()%2 == 0 {
+		coin |= mark
+	}
+	return coin
 }
 
 func (c *cheat) awaitCue() {

@@ -42,6 +42,7 @@ var contests = []contest{
 	{"Bids 0.5 δ later", nil, headStart(0.5, false), unpromised, unpromised},
 	{"The same, against a busy node", nil, headStart(0.5, true), unpromised, unpromised},
 	{"Bids 1 δ later, against a busy node", nil, headStart(1, true), unpromised, unpromised},
+	{"Bids 0.5 δ later, all with full windows", nil, amongWindows(0.5), unpromised, unpromised},
 	{"Bids 2 δ later", nil, headStart(2, false), never, never},
 	{"The same, against a busy node", nil, headStart(2, true), never, never},
 
@@ -51,6 +52,7 @@ var contests = []contest{
 	{"Lies, 1 δ late", lying(1), fromAnyMember(rightfulBid), unpromised, unpromised},
 	{"Lies, 2 δ late", lying(2), fromAnyMember(rightfulBid), never, never},
 	{"Lies, and ignores the bid for 1 δ", ignoring(), fromAnyMember(rightfulBid), unpromised, unpromised},
+	{"The same, and makes rounds wait", marking(), fromAnyMember(rightfulBid), unpromised, unpromised},
 	{"Lies, and slows the others", slowing(0), fromAnyMember(rightfulBid), unpromised, unpromised},
 	{"The same, 2 δ late", slowing(2), fromAnyMember(rightfulBid), unpromised, unpromised},
 	{"The same, 5 δ late", slowing(5), fromAnyMember(rightfulBid), unpromised, unpromised},
@@ -74,6 +76,30 @@ func slowing(late float64) *tricks {
 	t.hidesLonger = 2
 	t.slows = true
 	return t
+}
+
+func marking() *tricks {
+	t := ignoring()
+	t.marks = true
+	return t
+}
+
+// amongWindows lets two random members bid, the rival so many δ later, while rounds wait for slow
+// clients of all members.
+func amongWindows(lead float64) func(*track) func() {
+	return func(tr *track) func() {
+		for member := range tr.members {
+			window(5, tr.delays(0.35), member)(tr)
+		}
+
+		return func() {
+			tr.advance(tr.delays(20)) // the last bids have disturbed the refills
+			order := tr.random.Perm(tr.members)
+			tr.racers[order[0]].submit(rightfulBid)
+			tr.advance(tr.delays(lead))
+			tr.racers[order[1]].submit(rivalBid)
+		}
+	}
 }
 
 // headStart lets two random members bid, the rival so many δ later. If busy is set, the earlier

@@ -23,6 +23,7 @@ type role byte
 
 const (
 	traffic role = iota
+	message      // its client waits for the answer
 	task
 	rightfulBid // the earlier bid, or that of a correct member
 	rivalBid    // the later bid, or that of a faulty member
@@ -40,6 +41,10 @@ type track struct {
 	t      *testing.T
 	random *rand.Rand
 
+	plain  bool  // no member marks refills, or waits for them
+	jitter int64 // up to so many ns are added to each message's delay
+	tally  tally
+
 	links    [][]link
 	arrivals [][]int64 // for each link, when its last message arrives
 	racers   []*racer
@@ -52,6 +57,12 @@ type track struct {
 	race    uint32 // the number of the present race
 	decided bool   // a correct member has ordered a bid of that race
 	winner  role   // the first such bid
+}
+
+// tally counts the events on a track, and the ordered messages of racer.publish.
+type tally struct {
+	events, messages int
+	waited           int64 // by all these messages together, in ns
 }
 
 // newTrack connects the members. If they have tricks, f of them are faulty; the seed says which.
@@ -89,6 +100,9 @@ func newTrack(t *testing.T, v venue, tricks *tricks, seed int) *track {
 
 // delays converts a multiple of δ to ns.
 func (tr *track) delays(n float64) int64 { return int64(n * float64(tr.delay)) }
+
+// fork returns random numbers that do not depend on what else happens on the track.
+func (*track) fork(seed int) *rand.Rand { return rand.New(rand.NewPCG(uint64(seed), 2)) }
 
 func (tr *track) after(ns int64, do func()) {
 	tr.scheduled++
@@ -136,9 +150,17 @@ type racer struct {
 	index  int
 	driver *driver.Driver
 	cheat  *cheat // nil if the member is correct
+	down   bool   // it sends nothing
 
 	pool     [][]byte // transactions that are in no event yet
+	flying   []flight // messages that are not ordered yet, the oldest first
 	nextTick int64
+}
+
+// flight is a message under way.
+type flight struct {
+	since    int64
+	answered func()
 }
 
 func (r *racer) config() driver.Config {
@@ -148,6 +170,8 @@ func (r *racer) config() driver.Config {
 		Domain:  domain,
 		Source:  r,
 		Coin:    func() byte { return byte(r.random.Uint32()) },
+		Refills: func() bool { return !r.plain },
+		Count:   func() int { return len(r.pool) },
 		Link: func(peer int) driver.Link {
 			return driver.Link{RoundTrip: 2 * r.links[r.index][peer].mean, Replies: true}
 		},
@@ -170,6 +194,27 @@ func (r *racer) submit(what role) {
 	r.pool = append(r.pool, binary.BigEndian.AppendUint32([]byte{byte(what)}, r.race))
 	r.driver.Submitted(r.now)
 	r.handleReady()
+}
+
+// publish submits a message, and calls answered when this member has ordered it.
+func (r *racer) publish(answered func()) {
+	r.flying = append(r.flying, flight{r.now, answered})
+	r.submit(message)
+}
+
+// answer answers the messages in an ordered event of this member.
+func (r *racer) answer(e *event.Event) {
+	for _, tx := range e.AllTransactions {
+		if what, _ := parseRaceTransaction(tx); what != message {
+			continue
+		}
+
+		f := r.flying[0]
+		r.flying = r.flying[1:]
+		r.tally.messages++
+		r.tally.waited += r.now - f.since
+		r.after(0, f.answered)
+	}
 }
 
 // Mean gaps between the transactions of one member, in δ.
@@ -217,8 +262,12 @@ func (r *racer) handleReady() {
 
 // send delivers a message after the link's delay, with a jitter of a tenth, and in order.
 func (r *racer) send(to int, m *event.Message) {
+	if r.down || r.racers[to].down {
+		return
+	}
+
 	mean := r.links[r.index][to].mean
-	delay := mean - mean/20 + r.random.Int64N(mean/10+1)
+	delay := mean - mean/20 + r.random.Int64N(mean/10+r.jitter+1)
 	arrival := max(r.now+delay, r.arrivals[r.index][to])
 	r.arrivals[r.index][to] = arrival
 
@@ -242,6 +291,10 @@ func (r *racer) apply(rounds []consensus.Round) {
 		for _, ordered := range round.Events {
 			if r.carries(ordered.Event, task) {
 				r.after(0, func() { r.submit(rightfulBid) })
+			}
+			if ordered.Event.Creator == r.index {
+				r.tally.events++
+				r.answer(ordered.Event)
 			}
 			r.noteWinner(ordered.Event)
 		}

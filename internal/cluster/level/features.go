@@ -217,4 +217,5 @@ const (
 	TimesOfDay     = Upgrades // a timer for a time of day counts outages
 	RestorePoints  = Upgrades // the state knows where the stream was last restored
 	Marks          = Upgrades // the state keeps what each member has seen of the users of users.toml
+	Refills        = Upgrades // an event can ask the next round to wait for its creator's clients
 )

@@ -80,6 +80,7 @@ func (d *Driver) mayCreate() bool {
 // that wait for an interval: (c) transactions are waiting, or (d) other members have new events.
 func (d *Driver) plan() (plan, bool) {
 	c := &d.creator
+	d.checkRefill()
 	if p, reason, enabled := d.planRoundRobin(); enabled {
 		return p, reason
 	}
@@ -130,7 +131,10 @@ func (d *Driver) plan() (plan, bool) {
 //     other for ever.
 func (d *Driver) capped() bool {
 	limit := uint64(d.policy.MaxUnechoed)
-	deciding := d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median // a round takes two delays
+
+	// With prompt clients, the cluster is idle only until their refill.
+	busy := d.decidedAt > d.idleAt || d.refill.prompt()
+	deciding := busy && d.time < d.decidedAt+4*d.creator.median // a round takes two delays
 	if deciding && d.hasPayload() {
 		// A busy member needs about nine events in a round trip, or later transactions overtake
 		// its own.
@@ -276,6 +280,9 @@ func (d *Driver) makeEvent(p plan) bool {
 	if p.preview.Echoes >= d.quorum {
 		c.echoRound = max(c.echoRound, p.preview.Round)
 	}
+	if p.preview.Advances {
+		d.refill.otherAt = 0
+	}
 	c.unseen = members{}
 	c.unseenMatters = false
 
@@ -325,6 +332,7 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 	if d.cfg.Coin != nil {
 		e.Coin = d.cfg.Coin()
 	}
+	d.markRefill(e)
 	return e
 }
 

@@ -37,8 +37,8 @@
 // # Files
 //
 //   - Receiving: intake.go, outline.go, and the events themselves in waiting.go and window.go.
-//   - Creating: create.go, roundrobin.go. How often: pace.go, and pause.go for late peers. How
-//     large: uplink.go.
+//   - Creating: create.go, roundrobin.go. How often: pace.go, pause.go for late peers, and
+//     refill.go for clients with a full window. How large: uplink.go.
 //   - Sending: gossip.go pushes events and tips, and answer.go answers requests.
 //   - Requesting: request.go. When to wait instead: transit.go. How much to ask for: reply.go.
 //     Whom not to wait for: flood.go.
@@ -88,7 +88,7 @@ type Config struct {
 	// returns an error, the event is not created, and the driver tries again with the next Tick.
 	Sign func(*event.Event) error
 	// Coin returns an own event's random byte, which breaks ties in elections and should be
-	// unpredictable. If Coin is nil, the byte is 0.
+	// unpredictable. If Coin is nil, the byte is 0. The driver may replace bit 1; see Refills.
 	Coin func() byte
 	// Ahead returns how many ns to add to this node's clock for the times of own events, so that
 	// they can follow the cluster's time without a clock step. The result must never decrease. Nil
@@ -100,6 +100,11 @@ type Config struct {
 	Filled func() int64
 	// Link returns the transport's measurements of a connected peer. If it is nil, there are none.
 	Link func(peer int) Link
+	// Refills reports whether rounds may wait for the clients that they answer (refill.go). All
+	// members must know the mark for that, since older programs set its bit at random. Nil means no.
+	Refills func() bool
+	// Count returns how many transactions wait in the Source. It is required if Refills is set.
+	Count func() int
 
 	Engine   consensus.Config // the driver sets Engine.Members
 	Policy   Policy
@@ -307,6 +312,7 @@ type Driver struct {
 	pacing   pacing
 
 	creator    creator
+	refill     refill
 	roundRobin roundRobin
 	boot       boot
 	ready      Ready
@@ -447,6 +453,7 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 // Submitted tells the driver that the Source has a new transaction.
 func (d *Driver) Submitted(now int64) {
 	d.setTime(now)
+	d.noteSubmitted()
 	d.observe()
 	d.create()
 }

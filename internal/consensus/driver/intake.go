@@ -300,6 +300,7 @@ func (d *Driver) admit(e *event.Event) *vertex {
 		d.roundRobin.begun = d.time
 	}
 
+	d.noteRefill(e)
 	v.learned = d.wall
 	v.since = d.time
 	d.progressAt = d.time
@@ -331,6 +332,7 @@ func (d *Driver) decided(r consensus.Round) {
 	d.sweep = true
 	d.decidedAt = d.time
 	d.creator.undecided = 0
+	d.expectRefills(r)
 	d.ready.Ordered = append(d.ready.Ordered, r)
 
 	for i := range r.Events {

@@ -117,6 +117,8 @@ const (
 // that all voters count the votes of the same witnesses (their electors). Otherwise each voter
 // would count the quorum nearest to it, and the votes of distant locations could disagree for ever.
 // Only members that took part in the latest rounds are waited for.
+//
+// The event also waits for the clients that the last round has answered; see refill.go.
 func (d *Driver) linger(p consensus.Preview) bool {
 	c := &d.creator
 	if !p.Advances || p.Round <= 1 {
@@ -133,6 +135,7 @@ func (d *Driver) linger(p consensus.Preview) bool {
 	if p.Near < active || longElection && p.Electors < active {
 		c.lingerTill += min(c.median/2, d.policy.MaxInterval)
 	}
+	c.lingerTill = max(c.lingerTill, d.awaitRefills(c.openAt))
 	return d.time < c.lingerTill
 }
 
@@ -150,9 +153,13 @@ func (d *Driver) activeMembers() int {
 
 // spacing returns the minimum interval, in ns, before an event that is not urgent (reason (c) or
 // (d) in docs/internals/consensus.md). It saves events while others are made anyway. So there is none
-// once all transactions are ordered, as they are after each event of a single node.
+// once all transactions are ordered, as they are after each event of a single node. Nor is there
+// one before an event that completes a refill, since the others may be waiting for it.
 func (d *Driver) spacing() int64 {
 	c := &d.creator
+	if d.refill.complete() {
+		return 0
+	}
 
 	// After an own fork, own transactions may be unordered without being counted; see window.confirm.
 	uncounted := c.own != nil && !c.own.confirmed && !c.own.done

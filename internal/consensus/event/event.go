@@ -56,7 +56,7 @@ type Event struct {
 	Parents []Parent
 
 	Time      int64  // when the creator got the newest parent or took the payload, by its clock, ns since 1970
-	Coin      byte   // the creator's random vote, which breaks ties in elections; only bit 0 is used
+	Coin      byte   // bit 0 is a random vote, which breaks ties in elections; bit 1 is a mark for the driver
 	Payload   []byte // transactions, each a uvarint length and that many bytes
 	Signature Signature
 

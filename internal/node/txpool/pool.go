@@ -153,6 +153,13 @@ func (p *Pool) Waiting() bool {
 	return p.waits()
 }
 
+// Count returns how many commands are in no event yet.
+func (p *Pool) Count() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.waiting.Len()
+}
+
 // News reports whether a transaction has become ready for an event since the last call.
 func (p *Pool) News() bool {
 	p.mu.Lock()
