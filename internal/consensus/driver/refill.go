@@ -102,6 +102,11 @@ func (d *Driver) expectRefills(round consensus.Round) {
 	if answered > 0 {
 		r.expect(answered, d.time+d.refillWait())
 	}
+
+	// Where events are slowed down for a distant peer, a round has no two delays to save.
+	if d.creator.minAverage > d.creator.median/2 {
+		r.score = 0
+	}
 }
 
 // expect begins the next refill of this node's clients.
