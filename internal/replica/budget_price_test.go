@@ -295,14 +295,17 @@ var constantCommands = map[string]costlyCommand{
 		}
 		return &command.Release{Connection: 1, PacketID: 1}
 	},
-	"SteerBridge jumps over retained messages": func(p *priced, n int) command.Command {
+	"SteerBridge jumps with an index that exists": func(p *priced, n int) command.Command {
 		p.bridge()
 		p.retain(n, bridges.RefusedTopics("b")+"%d/x")
-		return &command.SteerBridge{Name: "b", Action: command.Discard}
+		cmd := &command.SteerBridge{Name: "b", Action: command.Discard}
+		p.must(0, cmd)
+		return cmd
 	},
-	"Subscribe jumps over retained messages": func(p *priced, n int) command.Command {
-		p.retain(n, "d/%d/k%[1]d")
-		return subscription(1, "d/+/k200", "+/+/k200/#", "d/+")
+	"Subscribe jumps with an index that exists": func(p *priced, n int) command.Command {
+		cmd := firstJump(p, n)
+		p.must(0, cmd)
+		return cmd
 	},
 	"Subscribe to more than a batch of retained messages": func(p *priced, n int) command.Command {
 		p.retain(20*n, "r/%05d")
@@ -786,6 +789,31 @@ func TestWorstPrices(t *testing.T) {
 
 	check(constantCommands, 0.99, 1.01)
 	check(linearCommands, 2.5, 4.5)
+}
+
+// firstJump is a search that builds three columns of the index of retained messages.
+func firstJump(p *priced, n int) command.Command {
+	p.retain(n, "d/%d/k%[1]d")
+	return subscription(1, "d/+/k200", "+/+/k200/#", "d/+")
+}
+
+// The exception to TestWorstPrices: only some nodes may have to build the index, so no price can
+// include that work. It grows with the retained messages (decision 0016).
+func TestBuildingTheIndexHasNoPrice(t *testing.T) {
+	const small, large = 250, 4000
+	base, _ := costlyCommand(firstJump).measure(t, small)
+	price, allocated := costlyCommand(firstJump).measure(t, large)
+	if price != base {
+		t.Errorf("the price grows from %v to %v", base, price)
+	}
+	if each := allocated / large; each < 16 || each > 128 {
+		t.Errorf("the first search allocates %d bytes for each retained message", each)
+	}
+
+	_, allocated = constantCommands["Subscribe jumps with an index that exists"].measure(t, large)
+	if allocated > 4*large {
+		t.Errorf("the second search allocates %d bytes", allocated)
+	}
 }
 
 // BenchmarkPrices compares the time that each costly command takes with its price.

@@ -182,7 +182,8 @@ var fillers = map[string]filler{
 		const levels = 9 // enough for every column of the index
 		p.try(0, publishOf(fmt.Sprint(i, strings.Repeat("/", levels-1)), true, nil))
 		plus := 1 + i%(levels-1)
-		return subscription(1, strings.Repeat("+/", plus)+"x"+strings.Repeat("/+", levels-1-plus))
+		byLevel := strings.Repeat("+/", plus) + "x" + strings.Repeat("/+", levels-1-plus)
+		return subscription(1, byLevel, "+/+")
 	},
 	"Replay": func(p *priced, i int) command.Command {
 		if i == 0 {

@@ -102,6 +102,24 @@ func BenchmarkNames(b *testing.B) {
 	}
 }
 
+// BenchmarkFirstJump measures the pause in which a search builds one column for a million names.
+func BenchmarkFirstJump(b *testing.B) {
+	var names Names[int]
+	for i := range 1_000_000 {
+		names.Set(fmt.Sprintf("site%d/device%d/value%d", i/1000, i/10, i%10), i)
+	}
+
+	for levels, filter := range map[string]string{"rare levels": "+/none/#", "common levels": "+/+/none"} {
+		b.Run(levels, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				names.cache = searchCache{}
+				search(&names, Jump, filter, 100)
+			}
+		})
+	}
+}
+
 // TestMatchAllocatesNothing keeps the dispatch of a message free of garbage.
 func TestMatchAllocatesNothing(t *testing.T) {
 	trie := tenThousand()

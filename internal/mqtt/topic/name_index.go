@@ -13,12 +13,21 @@ import (
 // names alone, not on its hashes or on when it was built.
 //
 // It takes 16 bytes for each name, and 8 more for each column that a clue has needed and that the
-// name is long enough for.
+// name is in.
+//
+// In two cases a search still takes a step for each name: if only a ninth or deeper level that does
+// not end the filter is rare, and if two levels are common but rarely meet.
 type nameIndex struct {
 	names   []string // by number; "" if the number is free
 	free    []uint32
-	columns [columns]*postings // nil until it is needed, except for byLength, which has all names
+	columns [columns]*postings // nil until it is needed
+	full    int                // the column that also has the names that are too short for it
+	weight  int                // of all names
 }
+
+// weightOf returns the cost of indexing a name, in bytes. Sorting it takes about as long as reading
+// 512 bytes.
+func weightOf(name string) int { return len(name) + 512 }
 
 // posting is a name's key in the upper half, and its number in the lower half.
 type posting uint64
@@ -46,43 +55,68 @@ func keyOf(column int, text string, length int) uint32 {
 }
 
 // keyOfName returns a name's key, and whether the name belongs into the column.
-func keyOfName(name string, column int) (uint32, bool) {
+func (x *nameIndex) keyOfName(name string, column int) (uint32, bool) {
 	length := lengthOf(name)
 	if column <= deepest && length <= column {
-		return 0, false
+		return 0, column == x.full // remove must find each name's number somewhere
 	}
 	return keyOf(column, textOf(name, column), length), true
 }
 
-func newNameIndex(names iter.Seq[string], count int) *nameIndex {
-	x := &nameIndex{names: slices.AppendSeq(make([]string, 0, count), names)}
-	x.build(byLength)
+// newNameIndex returns an index with one column.
+func newNameIndex(names iter.Seq[string], count, column int) *nameIndex {
+	x := &nameIndex{names: make([]string, 0, count), full: column}
+	for name := range names {
+		x.names = append(x.names, name)
+		x.weight += weightOf(name)
+	}
+
+	x.build(column)
 	return x
 }
 
 func (x *nameIndex) build(column int) {
 	all := make([]posting, 0, len(x.names))
 	for number, name := range x.names {
-		if key, belongs := keyOfName(name, column); belongs && name != "" {
+		if key, belongs := x.keyOfName(name, column); belongs && name != "" {
 			all = append(all, newPosting(key, uint32(number)))
 		}
 	}
 
-	// The first sort is several times faster, and leaves little to do: most numbers are in the
-	// order of their names.
-	slices.Sort(all)
+	// The first sort is many times faster, and leaves little to do: most numbers are in the order
+	// of their names.
+	sortByKey(all)
 	slices.SortFunc(all, func(a, b posting) int {
 		if a.key() != b.key() {
 			return cmp.Compare(a, b)
 		}
 		return strings.Compare(x.names[a.number()], x.names[b.number()])
 	})
+	x.columns[column] = newPostings(all)
+}
 
-	built := &postings{}
-	for chunk := range slices.Chunk(all, maxChunk/2) {
-		built.chunks = append(built.chunks, slices.Clone(chunk))
+// sortByKey is a stable radix sort. Its four passes end in the slice in which they began.
+func sortByKey(from []posting) {
+	to := make([]posting, len(from))
+	for shift := 0; shift < 32; shift += 8 {
+		var places [256]int
+		for _, p := range from {
+			places[byte(p.key()>>shift)]++
+		}
+
+		start := 0
+		for digit, count := range places {
+			places[digit] = start
+			start += count
+		}
+
+		for _, p := range from {
+			digit := byte(p.key() >> shift)
+			to[places[digit]] = p
+			places[digit]++
+		}
+		from, to = to, from
 	}
-	x.columns[column] = built
 }
 
 // find returns a cursor to the first posting that is not less than the key and the name.
@@ -140,6 +174,7 @@ func (x *nameIndex) add(name string) {
 	} else {
 		x.names = append(x.names, name)
 	}
+	x.weight += weightOf(name)
 
 	for in, key := range x.placesOf(name) {
 		in.insert(x.find(in, key, name), newPosting(key, number))
@@ -155,10 +190,38 @@ func (x *nameIndex) remove(name string) {
 
 	x.names[removed.number()] = ""
 	x.free = append(x.free, removed.number())
+	x.weight -= weightOf(name)
+	if 4*len(x.free) > len(x.names) {
+		x.compact()
+	}
 }
 
-// wasteful reports whether more than a quarter of the numbers are free.
-func (x *nameIndex) wasteful() bool { return 4*len(x.free) > len(x.names) }
+// compact releases the memory of the free numbers. It reads no name, so the removals that have
+// freed them pay for it, however long the other names are.
+func (x *nameIndex) compact() {
+	names := make([]string, 0, len(x.names)-len(x.free))
+	renumbered := make([]uint32, len(x.names))
+	for number, name := range x.names {
+		if name != "" {
+			renumbered[number] = uint32(len(names))
+			names = append(names, name)
+		}
+	}
+	x.names = names
+	x.free = nil
+
+	for column, in := range x.columns {
+		if in == nil {
+			continue
+		}
+
+		all := slices.Concat(in.chunks...)
+		for i, p := range all {
+			all[i] = newPosting(p.key(), renumbered[p.number()])
+		}
+		x.columns[column] = newPostings(all)
+	}
+}
 
 // placesOf returns the existing columns into which a name belongs, with its key in each.
 func (x *nameIndex) placesOf(name string) iter.Seq2[*postings, uint32] {
@@ -167,11 +230,19 @@ func (x *nameIndex) placesOf(name string) iter.Seq2[*postings, uint32] {
 			if in == nil {
 				continue
 			}
-			if key, belongs := keyOfName(name, column); belongs && !yield(in, key) {
+			if key, belongs := x.keyOfName(name, column); belongs && !yield(in, key) {
 				return
 			}
 		}
 	}
+}
+
+func newPostings(sorted []posting) *postings {
+	in := &postings{}
+	for chunk := range slices.Chunk(sorted, maxChunk/2) {
+		in.chunks = append(in.chunks, slices.Clone(chunk))
+	}
+	return in
 }
 
 func (in *postings) insert(at cursor, p posting) {

@@ -3,6 +3,7 @@ package topic
 import (
 	"iter"
 	"math"
+	"strings"
 )
 
 // A search goes through the sorted names, and skips ranges that cannot match. That leaves a step
@@ -28,6 +29,10 @@ const (
 	missesPerMatch = 4
 )
 
+// A search never jumps if fewer than one name in smallShare has the levels before its first +.
+// Its walk is short, whereas an index would cover all names.
+const smallShare = 1024
+
 // walksPerIndex is how often searches may walk through all names in vain before they get an index.
 const walksPerIndex = 2
 
@@ -35,7 +40,7 @@ const walksPerIndex = 2
 type searchCache struct {
 	index  *nameIndex // nil unless searches have needed it lately
 	wasted int        // the steps that an index would have saved
-	grace  int        // how many more names may come and go before the index counts as unused
+	grace  int        // the weight of the names that may still come and go before the index is dropped
 }
 
 // Match calls f with each name that is greater than the argument after and matches a valid filter,
@@ -80,11 +85,17 @@ func (n *Names[V]) MatchSome(
 			continue
 		}
 
+		if patience == 0 && how != Walk && wanted.count == 0 {
+			wanted.read(filter)
+			if wanted.count == 0 || n.isNarrow(filter) {
+				how = Walk
+			}
+		}
 		if patience > 0 {
 			patience--
 		} else if *steps > 0 && n.mayJump(how) {
 			*steps--
-			bound = n.jump(&wanted, filter, e.name, bound)
+			bound = n.jump(&wanted, e.name, bound)
 		}
 		if bound == "" {
 			return after, false
@@ -92,6 +103,13 @@ func (n *Names[V]) MatchSome(
 		p, _ = n.find(bound)
 	}
 	return after, true
+}
+
+// isNarrow reports whether only a small share of the names begins with the levels before a
+// filter's first +.
+func (n *Names[V]) isNarrow(filter string) bool {
+	prefix, _, _ := strings.Cut(filter, "/+")
+	return filter[0] != '+' && n.Below(prefix) < n.size/smallShare
 }
 
 // mayJump reports whether a search that finds little should use the index.
@@ -106,19 +124,16 @@ func (n *Names[V]) mayJump(how Search) bool {
 
 // jump returns where to continue after a name that does not match, or "" if no match is left. The
 // result is not less than bound, the name's successor.
-func (n *Names[V]) jump(wanted *clues, filter, missed, bound string) string {
-	if wanted.count == 0 {
-		wanted.read(filter)
-	}
+func (n *Names[V]) jump(wanted *clues, missed, bound string) string {
 	c := wanted.against(missed)
 	if c == nil {
 		return bound
 	}
 
 	if n.cache.index == nil {
-		n.cache.index = newNameIndex(n.keys(), n.size)
+		n.cache.index = newNameIndex(n.keys(), n.size, c.column)
 	}
-	n.cache.grace = n.size
+	n.cache.grace = n.cache.index.weight
 	return n.cache.index.next(c, bound)
 }
 
@@ -132,16 +147,18 @@ func (n *Names[V]) keys() iter.Seq[string] {
 	}
 }
 
-// update applies a change to the index, if there is one. It drops an index that has cost more to
-// keep up than to build again, so that each change pays for a constant part of the next one.
+// update applies a change to the index, if there is one. It drops the index once the names that
+// have changed since its last use weigh as much as all names did then. Building is not priced, but
+// changes are, and so they pay for the next index.
 func (c *searchCache) update(change func(*nameIndex, string), name string) {
 	if c.index == nil {
 		return
 	}
 
-	change(c.index, name)
-	c.grace--
-	if c.grace <= 0 || c.index.wasteful() {
+	c.grace -= weightOf(name)
+	if c.grace <= 0 {
 		*c = searchCache{}
+		return
 	}
+	change(c.index, name)
 }

@@ -131,10 +131,106 @@ func TestAnIndexExistsOnlyWhileItPays(t *testing.T) {
 		t.Errorf("%d searches take %d steps", count, total)
 	}
 
-	for n := range count {
+	for n := range 2 * count {
 		names.Set(fmt.Sprint("e/", n), n)
+		if kept := names.cache.index != nil; n < count/2 && !kept || n > 3*count/2 && kept {
+			t.Fatalf("after %d changes without a search, the index exists: %v", n+1, kept)
+		}
+	}
+
+	search(names, Jump, "d/+/k77", math.MaxInt)
+	for _, name := range slices.Collect(names.keys()) {
+		names.Delete(name)
 	}
 	if names.cache.index != nil {
-		t.Error("an index is kept up although no search uses it")
+		t.Error("the index has outlived its names")
+	}
+}
+
+// builtColumns returns the columns that the index has.
+func builtColumns(names *Names[int]) (built []int) {
+	for column := range columns {
+		if x := names.cache.index; x != nil && x.columns[column] != nil {
+			built = append(built, column)
+		}
+	}
+	return built
+}
+
+func TestASearchBuildsOnlyWhatItNeeds(t *testing.T) {
+	const devices = 12
+	names := numbered("d/N/kN", (devices+1)*smallShare)
+	for n := range devices {
+		names.Set(fmt.Sprint("site7/", n, "/state"), n)
+	}
+
+	for _, c := range []struct {
+		filter string
+		want   []int
+	}{
+		{"site7/+/alarm", nil},
+		{"d/+/k77/#", []int{2}},
+		{"+/+/k77", []int{2, byLastLevel}},
+	} {
+		search(names, Jump, c.filter, math.MaxInt)
+		if got := builtColumns(names); !slices.Equal(got, c.want) {
+			t.Errorf("after %s the index has the columns %v, want %v", c.filter, got, c.want)
+		}
+	}
+}
+
+// Short names that come and go must not make a node read the long ones again and again.
+func TestChangesPayForEachIndex(t *testing.T) {
+	const count, length = 60, 16 << 10
+	names := numbered(strings.Repeat("x", length)+"/N/a", count)
+	short := slices.Collect(numbered("N", count).keys())
+
+	const rounds = 50
+	built := map[*nameIndex]bool{}
+	for range rounds {
+		search(names, Jump, "+/+/b", math.MaxInt)
+		built[names.cache.index] = true
+
+		for _, name := range short {
+			names.Set(name, 0)
+		}
+		for _, name := range short {
+			names.Delete(name)
+		}
+		if x := names.cache.index; x != nil && 3*len(x.names) > 4*count {
+			t.Fatalf("the index has %d numbers for %d names", len(x.names), count)
+		}
+	}
+
+	changed := rounds * 2 * count * weightOf("00")
+	if readAgain := (len(built) - 1) * count * length; readAgain > 2*changed {
+		t.Errorf("%d indexes have read %d bytes again, for changes that weigh %d", len(built), readAgain, changed)
+	}
+}
+
+// Each node has its own seed, so texts that share a key on one node must not add steps there.
+func TestEqualKeysChangeNoSteps(t *testing.T) {
+	var wanted, twin string
+	seen := map[uint32]string{}
+	for n := 0; twin == ""; n++ { // about 80,000 tries
+		wanted = fmt.Sprint(n)
+		key := keyOf(1, wanted, 0)
+		twin = seen[key]
+		seen[key] = wanted
+	}
+
+	for _, filter := range []string{"+/" + wanted, "+/" + wanted + "/#"} {
+		stepsAmong := func(other string) int {
+			names := numbered("N/"+other, 600) // more than a chunk
+			names.Set("z/"+wanted, 0)
+			found, _, steps := search(names, Jump, filter, math.MaxInt)
+			if len(found) != 1 {
+				t.Errorf("%s finds %q", filter, found)
+			}
+			return steps
+		}
+		if got, want := stepsAmong(twin), stepsAmong(twin+"x"); got != want {
+			t.Errorf("%s takes %d steps among levels with the same key, and %d among others", filter, got, want)
+		}
 	}
 }

@@ -186,15 +186,18 @@ func matching(names *Names[int], filter, after string) (all []string) {
 
 // TestNamesMatchesStepByStep looks at few names at a time and finds what matches all the same.
 func TestNamesMatchesStepByStep(t *testing.T) {
+	jumped := 0
 	rapid.Check(t, func(t *rapid.T) {
 		var names Names[int]
-		for i, name := range rapid.SliceOf(rapid.Custom(drawName)).Draw(t, "names") {
+		all := model{}
+		for i, name := range rapid.SliceOfN(rapid.Custom(drawName), 60, 120).Draw(t, "names") {
 			names.Set(name, i)
+			all[name] = i
 		}
 		filter := drawFilter(t)
 		var got []string
 		for after, more := "", true; more; {
-			most := rapid.IntRange(1, 3).Draw(t, "steps")
+			most := rapid.OneOf(rapid.IntRange(1, 3), rapid.IntRange(freeMisses, 40)).Draw(t, "steps")
 			steps := most
 			after, more = names.MatchSome(Jump, filter, after, &steps, func(name string, value int) bool {
 				got = append(got, fmt.Sprint(name, " ", value))
@@ -204,10 +207,17 @@ func TestNamesMatchesStepByStep(t *testing.T) {
 				t.Fatalf("took %d steps of %d", most-steps, most)
 			}
 		}
-		if want := matching(&names, filter, ""); !slices.Equal(got, want) {
+		if names.cache.index != nil {
+			jumped++
+		}
+		if want := all.sorted(filter, ""); !slices.Equal(got, want) {
 			t.Fatalf("%q: got %q, want %q", filter, got, want)
 		}
 	})
+
+	if jumped == 0 {
+		t.Error("no search has jumped")
+	}
 }
 
 func (m model) sorted(filter, after string) (all []string) {
