@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
@@ -23,13 +24,17 @@ import (
 // maxUnindexed is the length up to which trying all checks is as fast as asking an index.
 const maxUnindexed = 16
 
-// indexes has the indexes of one Rules. Each is built at its first use, since many Rules are made
-// only to be validated or compared.
+// searchesPerIndex is about how often a list can be searched in the time that indexing it takes.
+const searchesPerIndex = 16
+
+// indexes has the indexes of one Rules. Each is built only after searchesPerIndex searches, since
+// many Rules are made for one login, and asked once or twice.
 type indexes struct{ publish, subscribe lazyIndex }
 
 type lazyIndex struct {
-	once sync.Once
-	all  []check // the whole list; a Rules may have only its beginning
+	searches atomic.Int32 // counted until the index is due
+	once     sync.Once
+	all      []check // the whole list; a Rules may have only its beginning
 	index
 }
 
@@ -210,9 +215,19 @@ func (x *index) appendCandidates(lists [][]posting, filter string) [][]posting {
 	return lists
 }
 
+// due counts a search, and reports whether it should use the index.
+func (x *lazyIndex) due() bool {
+	// Loading first spares the clients that share a list from writing to it.
+	return x.searches.Load() > searchesPerIndex || x.searches.Add(1) > searchesPerIndex
+}
+
 // each calls yield with the places below end of the checks that may overlap one of two filters, in
 // ascending order. The filters may be equal.
 func (x *lazyIndex) each(who names, filter, other string, end int, yield func(int) bool) {
+	if !x.due() {
+		countTo(end, yield)
+		return
+	}
 	x.once.Do(func() { x.build(x.all) })
 
 	lists := x.appendCandidates(make([][]posting, 0, 8), filter)

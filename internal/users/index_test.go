@@ -56,12 +56,21 @@ func (d indexDraw) clientName() string {
 	return d.one("a", "a", "a", "b", "b", "", "a/b", "+", "#", "a/#", "$a", "%c", "e\u0301")
 }
 
+// askOften searches the rules until the next search uses their indexes, if they have any.
+func askOften(r *Rules) {
+	for range searchesPerIndex {
+		r.MayPublish("", "", "t", 0, false)
+		r.MayReceive("", "", "t")
+	}
+}
+
 func TestTheIndexDecidesAsTryingEveryRule(t *testing.T) {
 	d := indexDraw{rand.New(rand.NewPCG(1, 2))}
 	for range 200 {
 		indexed := d.rules()
 		linear := *indexed
 		linear.indexes = nil
+		askOften(indexed)
 
 		for range 150 {
 			who := names{d.clientName(), d.clientName()}
@@ -117,6 +126,11 @@ func TestOnlyRulesThatMayMatchAreTried(t *testing.T) {
 			t.Fatal(err)
 		}
 
+		askOften(r)
+		if r.indexes.publish.groups != nil || r.indexes.subscribe.groups != nil {
+			t.Error("an index was built before it pays")
+		}
+
 		for _, tried := range []int{countOf(r.toPublish(who, c.question)), countOf(r.toSubscribe(who, c.question))} {
 			if tried < 1 || tried > 4 {
 				t.Errorf("%s tries %d of the rules %s", c.question, tried, c.rules)
@@ -139,6 +153,7 @@ func TestDecisionsAllocateNothing(t *testing.T) {
 			t.Errorf("%d rules have an index: %v", count, indexed)
 		}
 
+		askOften(r)
 		allocations := testing.AllocsPerRun(10, func() {
 			r.MayPublish("ann", "c", "d/x/k7", 0, false)
 			r.MayReceive("ann", "c", "d/x/k7")

@@ -59,7 +59,7 @@ func (f *Files) Shared(user, client string) *Shared {
 // sharing has the shared rules of one version of an ACL file.
 type sharing struct {
 	byClient bool // a pattern has %c
-	unusual  bool // in one of those, an ID could complete a reserved prefix or a placeholder
+	unusual  bool // isUnusual holds for one of those
 
 	mu     sync.Mutex
 	byUser map[string]weak.Pointer[Shared] // weak, since a source may admit any number of names
@@ -67,20 +67,36 @@ type sharing struct {
 
 func (s *sharing) read(patterns *rights) {
 	for _, r := range slices.Concat(patterns.denied, patterns.allowed) {
-		if !strings.Contains(r.Filter, "%c") {
-			continue
+		if strings.Contains(r.Filter, "%c") {
+			s.byClient = true
+			s.unusual = s.unusual || isUnusual(r.Filter)
 		}
-
-		text := strings.TrimPrefix(r.Filter, "$SYS/broker/") // where bridges report their state
-		text = strings.ReplaceAll(text, "%c", "c")
-		text = strings.ReplaceAll(text, "%u", "u")
-		s.byClient = true
-		s.unusual = s.unusual || !isOrdinary(text)
 	}
 }
 
-func isOrdinary(text string) bool {
-	return len(text) <= maxOrdinary && !strings.ContainsAny(text, "%$")
+// reservedPrefixes are those that change the meaning of a rule if its filter begins with them.
+var reservedPrefixes = []string{
+	topic.ClaimPrefix, topic.ClientPrefix, topic.ElectionPrefix, topic.PresencePrefix,
+	topic.QueuePrefix, topic.ReceiptPrefix, topic.SharePrefix,
+}
+
+// isUnusual reports whether a pattern may decide differently once an ordinary ID is filled in.
+func isUnusual(pattern string) bool {
+	head, _, _ := strings.Cut(pattern, "%")
+	completesPrefix := head != "" && slices.ContainsFunc(reservedPrefixes, func(prefix string) bool {
+		return len(head) < len(prefix) && strings.HasPrefix(prefix, head)
+	})
+	mayBePosition := strings.HasPrefix(head, topic.ReceiptPrefix) // in which 07 and 7 are the same
+
+	text := strings.ReplaceAll(pattern, "%c", "c")
+	text = strings.ReplaceAll(text, "%u", "u")
+	completesPlaceholder := strings.Contains(text, "%") || strings.Contains(pattern, "$%c") // as in ${id}
+
+	return completesPrefix || mayBePosition || completesPlaceholder || len(text) > maxOrdinary
+}
+
+func isOrdinary(name string) bool {
+	return len(name) <= maxOrdinary && !strings.ContainsAny(name, "%$")
 }
 
 // admits reports whether the user's shared rules are right for the client.

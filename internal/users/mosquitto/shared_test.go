@@ -26,7 +26,14 @@ func openLongACL(t *testing.T, v mosquitto.Version, lines string) (f *mosquitto.
 }
 
 func TestClientsShareTheirRulesUntilAReload(t *testing.T) {
-	f, path := openLongACL(t, "", "pattern d/%u/%c/#\npattern write $SYS/broker/connection/%c/state\n")
+	f, path := openLongACL(t, "", `
+pattern d/%u/%c/#
+pattern write $SYS/broker/connection/%c/state
+pattern read $aws/things/%c/#
+pattern read homie/%c/$state
+pattern read $queue/%c
+pattern read $foxmq/claim/%c
+`)
 	first := f.Shared("a", "one")
 	if first == nil || f.Shared("a", "two").Rules(false) != first.Rules(false) {
 		t.Fatal("two clients of one user do not share their rules")
@@ -39,11 +46,39 @@ func TestClientsShareTheirRulesUntilAReload(t *testing.T) {
 	}
 }
 
+// answers returns what the rules allow a client of the user a to do with a filter.
+func answers(r *users.Rules, client, filter string) [6]bool {
+	some, all := r.MayRead("a", client, filter, 0)
+	join, create := r.MayJoin("a", client, client, filter, 0)
+	receipt := r.MayAskReceipt("a", client, "$SYS/receipts/7", 0)
+	return [6]bool{some, all, join, create, receipt, r.MayPublish("a", client, filter, 0, false)}
+}
+
+func TestAnIDThatChangesAPatternsMeaningGetsItsOwnRules(t *testing.T) {
+	for pattern, client := range map[string]string{
+		"read $foxmq/%c/#":      "claim",
+		"read $foxmq/pre%c/#":   "sence",
+		"write $fox%c/client/#": "mq",
+		"read $q%c/jobs":        "ueue",
+		"read $e%c/#":           "lection",
+		"read $sh%c/#":          "are",
+		"deny $SYS/%c/#":        "receipts",
+		"deny $SYS/receipts/%c": "07",
+		"deny a/$%c":            "{id}",
+		"deny a/%%c":            "u",
+	} {
+		f, _ := openLongACL(t, "2.0", "pattern "+pattern+"\n")
+		if f.Shared("a", client) != nil {
+			t.Errorf("client %q shares the pattern %s", client, pattern)
+		}
+	}
+}
+
 func TestSharedRulesDecideAsAClientsOwn(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	one := func(of ...string) string { return of[random.IntN(len(of))] }
 	filter := func(levels ...string) string {
-		start := one("", "", "", "", "", "", "$foxmq/", "$SYS/broker/")
+		start := one("", "", "", "", "", "", "$aws/", "$foxmq/", "$foxmq/claim/", "$SYS/broker/", "$queue/")
 		return start + one(levels...) + "/" + one(levels...) + one("", "/#")
 	}
 
@@ -72,11 +107,7 @@ func TestSharedRulesDecideAsAClientsOwn(t *testing.T) {
 			}
 			for range 20 {
 				asked := filter("a", "b", "+", client, "a"+client, "%"+client, "$"+client)
-				answers := func(r *users.Rules) [3]bool {
-					some, all := r.MayRead("a", client, asked, 0)
-					return [3]bool{some, all, r.MayPublish("a", client, asked, 0, false)}
-				}
-				if got, want := answers(s.Rules(open)), answers(own); got != want {
+				if got, want := answers(s.Rules(open), client, asked), answers(own, client, asked); got != want {
 					t.Fatalf("client %q asks about %q: got %v, want %v, with\n%s", client, asked, got, want, &lines)
 				}
 			}
