@@ -179,6 +179,18 @@ func TestASearchBuildsOnlyWhatItNeeds(t *testing.T) {
 	}
 }
 
+func TestRemovingANameThatIsTooShortForTheIndexKeepsTheOthers(t *testing.T) {
+	names := numbered("d/N/kN", 100)
+	names.Set("short", 0)
+	search(names, Jump, "d/+/k77/#", math.MaxInt)
+	names.Delete("short")
+
+	got := slices.DeleteFunc(slices.Clone(names.cache.index.names), func(name string) bool { return name == "" })
+	if want := slices.Collect(names.keys()); !slices.Equal(got, want) {
+		t.Errorf("the index has %q, want %q", got, want)
+	}
+}
+
 // Short names that come and go must not make a node read the long ones again and again.
 func TestChangesPayForEachIndex(t *testing.T) {
 	const count, length = 60, 16 << 10
