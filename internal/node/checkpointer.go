@@ -176,7 +176,7 @@ func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 // prepare waits for the votes on a checkpoint, and for the history before it.
 func (c *checkpointer) prepare(ctx context.Context, j *checkpointJob) (store.Checkpoint, []event.Vote) {
 	next := store.Checkpoint{
-		Segment: j.segment, Base: j.base.Append(nil), Meta: j.meta, Changes: j.changes, Full: j.full,
+		Segment: j.segment, Base: c.node.encodeBase(j.base), Meta: j.meta, Changes: j.changes, Full: j.full,
 	}
 	votes := c.node.voter.awaitCertificate(ctx, j.vote)
 	if votes != nil {

@@ -374,7 +374,7 @@ func (l *loop) install(i *installation) error {
 	if err := l.node.levels.require(m.Level); err != nil {
 		return err
 	}
-	return i.target.Install(i.base.Append(nil), m.Append(nil), i.proof)
+	return i.target.Install(l.node.encodeBase(i.base), m.Append(nil), i.proof)
 }
 
 // mute reports whether this node must not send gossip, because the peers' answers would delay the

@@ -108,13 +108,6 @@ func (l *loop) config() driver.Config {
 	}
 }
 
-// sign signs an event that the driver has just made.
-func (n *Node) sign(e *event.Event) error {
-	n.graph.Seen(e)
-	n.pool.Packed(e.ID())
-	return e.Sign(n.cfg.Key)
-}
-
 // coin returns the random byte of a new event. Consensus uses it to break ties in an election that
 // stays undecided (a coin round).
 func coin() byte {
@@ -454,10 +447,10 @@ func (l *loop) sleep(ctx context.Context) (installed bool) {
 }
 
 // yieldToClients lets goroutines that are ready to run submit their transactions first, so that
-// these share an event, with one signature and one write. Go would run a woken goroutine before
-// them. In a cluster, transactions gather during a round anyway, and peers wait for this loop.
+// these share an event and a write. Go would run a woken goroutine before them. In a cluster,
+// transactions gather during a round anyway, and peers wait for this loop.
 func (l *loop) yieldToClients() {
-	if len(l.node.peers) == 1 && l.node.member() {
+	if l.node.lone() {
 		runtime.Gosched()
 	}
 }

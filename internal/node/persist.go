@@ -90,7 +90,7 @@ func (w *logWriter) write(d *driver.Driver, events []*event.Event) error {
 	w.records = w.records[:0]
 	size := 0
 	for _, e := range events {
-		w.records = append(w.records, e)
+		w.records = append(w.records, w.node.logRecord(e))
 		size += e.Size()
 	}
 

@@ -328,7 +328,7 @@ func (r *replacer) install() error {
 		}
 	}
 
-	aside, err := i.target.InstallAndSetAside(i.base.Append(nil), meta.Append(nil), i.proof)
+	aside, err := i.target.InstallAndSetAside(n.encodeBase(i.base), meta.Append(nil), i.proof)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/ecdsa"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -63,12 +64,13 @@ func (s *server) openFeed(r *transfer.FeedRequest, answer io.Writer) (*feedWrite
 	if !ok {
 		return nil, errGone
 	}
-	w := &feedWriter{feed: f, offset: offset, to: codec.NewBlockWriter(answer)}
+	w := &feedWriter{key: n.cfg.Key, feed: f, offset: offset, to: codec.NewBlockWriter(answer)}
 	return w, w.to.Number(pending)
 }
 
 // feedWriter writes a feed to one reader.
 type feedWriter struct {
+	key    *ecdsa.PrivateKey // signs the events that a lone member has left unsigned
 	feed   *transfer.Feed
 	offset uint64
 	to     *codec.BlockWriter
@@ -77,7 +79,7 @@ type feedWriter struct {
 
 // write does not copy the payload, since hundreds of slow readers may each hold up a large one.
 func (w *feedWriter) write(e *event.Event) {
-	w.head = e.AppendHead(w.head[:0])
+	w.head = signed(e, w.key).AppendHead(w.head[:0])
 	_ = w.to.Joined(w.head, e.Payload) // if this fails, Err returns the error
 }
 

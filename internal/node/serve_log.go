@@ -110,6 +110,10 @@ func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 		if born, err := event.BirthRound(record); err != nil || born < birth {
 			return err
 		}
+		record, err := s.node.signedRecord(record)
+		if err != nil {
+			return err
+		}
 		return w.Block(record)
 	})
 	switch {

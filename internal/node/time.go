@@ -34,7 +34,7 @@ func (n *Node) startClock(m *replica.Machine) {
 	n.cfg.Clock.Agreed(r)
 
 	// A single member's clock is the cluster's, so it need not wait for a transaction.
-	if len(n.peers) == 1 && n.member() {
+	if n.lone() {
 		r.Steady = max(r.Steady, n.clusterTime())
 		n.cfg.Clock.Agreed(r)
 	}

@@ -99,6 +99,13 @@ type Record interface {
 	Size() int                // approximate number of bytes
 }
 
+// UnsignedRecord is a Record that does not show its cluster (see LogConfig.Ours), because that
+// takes time. If it begins a segment, the log writes the result of Signed instead.
+type UnsignedRecord interface {
+	Record
+	Signed() Record
+}
+
 // Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error
 // none of the batch is in the log, and Append may be called again, with the same batch or another.
 // If LogConfig.Sync is set, the batch is synced when Append returns. Append keeps no reference to
@@ -213,7 +220,12 @@ func (l *Log) encodeBatch(records []Record) error {
 	if s.size == 0 {
 		l.buf = appendHeader(l.buf, s.number, l.prior)
 	}
-	for _, r := range records {
+
+	for i, r := range records {
+		if unsigned, ok := r.(UnsignedRecord); ok && i == 0 && s.size == 0 {
+			r = unsigned.Signed()
+		}
+
 		start := len(l.buf)
 		l.buf = appendRecord(l.buf, s.number, s.size+int64(start), r)
 		if n := len(l.buf) - start - frameSize; n == 0 || n > maxRecord {

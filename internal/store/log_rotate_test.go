@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/store/faultfs"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // TestRotateLeavesTheBase opens a log that has nothing after its checkpoint, as after a power loss
@@ -40,4 +41,33 @@ func TestRotateLeavesTheBase(t *testing.T) {
 			}
 		}
 	}
+}
+
+// unsigned is a record whose signed form is another one.
+type unsigned struct {
+	Record
+	signed Record
+}
+
+func (u unsigned) Signed() Record { return u.signed }
+
+// A start sets a segment aside unless its first record is signed, whatever has begun that segment.
+func TestOnlyTheFirstRecordOfASegmentIsSigned(t *testing.T) {
+	cfg := LogConfig{FS: faultfs.New(1), Dir: testDir}
+	plain, signed := batch(1, 2), batch(2, 2)
+	var pair []Record
+	for i, r := range Records(plain...) {
+		pair = append(pair, unsigned{r, Records(signed...)[i]})
+	}
+
+	l := opened(t, cfg, 0)
+	kit.Must(t, l.Append(pair))
+	kit.Must(t, l.Append(pair))
+	rotated(t, l)
+	kit.Must(t, l.Append(pair))
+	l.segmentBytes.Store(1) // the segment is full
+	kit.Must(t, l.Append(pair))
+
+	beginning := [][]byte{signed[0], plain[1]}
+	expect(t, read(t, 0, opened(t, cfg, 0).Replay), beginning, plain, beginning, beginning)
 }

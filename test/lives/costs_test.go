@@ -59,8 +59,8 @@ func TestABurstCostsLittle(t *testing.T) {
 		members, burst int
 		most           cost
 	}{
-		{1, 1, cost{allocations: 130, writes: 1.1, delays: 0}},
-		{1, 20, cost{allocations: 400, writes: 2, delays: 0}},
+		{1, 1, cost{allocations: 85, writes: 1.1, delays: 0}},
+		{1, 20, cost{allocations: 220, writes: 2, delays: 0}},
 		{4, 1, cost{allocations: 8000, writes: 110, delays: 4.15}},
 	} {
 		t.Run(fmt.Sprintf("%d members, %d messages", c.members, c.burst), func(t *testing.T) {

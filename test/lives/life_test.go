@@ -194,7 +194,7 @@ func (l *life) live() {
 
 // found starts a new cluster that suits its first storm. A test may have set its size and level.
 func (l *life) found(first *stormKind) {
-	size := cmp.Or(l.size, max(first.members, drawSize(l.rng)))
+	size := cmp.Or(l.size, max(first.members, cmp.Or(*founders, drawSize(l.rng))))
 	supports := cmp.Or(l.level, level.Highest)
 	if first.name == "upgrade" {
 		supports = pick[uint64](l.rng, level.First, level.Queues, level.Shares, level.Bounds)

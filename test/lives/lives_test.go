@@ -42,6 +42,7 @@ var (
 	sameSeed  = flag.Bool("same", false, "give all lives the same seed, to repeat a failure")
 	onlyStorm = flag.String("storm", "", "draw only storms of this kind")
 	followers = flag.Int("followers", -1, "how many followers a life has; -1: two, or none with -short")
+	founders  = flag.Int("members", 0, "how many members found a cluster, unless its storm needs more; 0: it is drawn")
 	allRuled  = flag.Bool("trust", false, "give every life a trust.toml that changes, not only one in five")
 	keepAll   = flag.Bool("keep", false, "also keep the directories of lives that pass")
 )

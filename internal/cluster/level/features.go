@@ -208,6 +208,9 @@ const SQLBridges = Upgrades
 // topics that do not match.
 const JumpingSearches = Upgrades
 
+// LateSignatures is the level from which the log of a lone member can have unsigned events.
+const LateSignatures = Upgrades
+
 // The features of level Upgrades.
 const (
 	ShortIsolation = Upgrades // a blamed job runs alone only for its last attempt, and only for a while

@@ -24,6 +24,9 @@ func (e *Event) Sign(key *ecdsa.PrivateKey) (err error) {
 	return err
 }
 
+// IsSigned reports whether the event has a signature, valid or not.
+func (e *Event) IsSigned() bool { return e.Signature != Signature{} }
+
 // Verify reports whether the event was signed with the given key, in low-s form.
 func (e *Event) Verify(key *ecdsa.PublicKey) bool { return e.Signature.Verify(key, e.id) }
 

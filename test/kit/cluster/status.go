@@ -29,6 +29,8 @@ type Status struct {
 		Disputes  uint64 `json:"disputes"`
 		Level     Level  `json:"level"`
 
+		BadSignatures uint64 `json:"bad_signatures"`
+
 		List membership.Status `json:"list"`
 
 		Machine struct {
