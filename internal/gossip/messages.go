@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -48,8 +47,6 @@ func (p *peer) useConnection() {
 	if c == nil {
 		return
 	}
-	cores.Peers.Add(1)
-	defer cores.Peers.Add(-1)
 
 	p.connects.Add(1)
 	p.t.bookAnswers.forget(p.number())

@@ -9,25 +9,40 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Adapt lowers GOMAXPROCS to 1 whenever the process is quiet and has peers, until ctx ends, unless
-// the variable of that name is set. Its timer counts processor time, so it notices a burst at once,
-// and never wakes an idle process.
+// workSlice is the processor time after which the process checks whether it needs more processors.
+// Shorter bursts, such as a small checkpoint, are over before another processor would help.
+const workSlice = 15 * time.Millisecond
+
+// Adapt lowers GOMAXPROCS to 1 whenever that is enough, until ctx ends, unless the variable of that
+// name is set. Its timer counts processor time, so it notices a burst soon, and never wakes an idle
+// process.
 func Adapt(ctx context.Context) {
-	if os.Getenv("GOMAXPROCS") == "" {
-		adapt(ctx, Used, workTimer(ctx))
+	if os.Getenv("GOMAXPROCS") != "" {
+		return
+	}
+	if worked, err := workTimer(); err == nil {
+		load{used: Used, queues: queues, worked: worked}.adapt(ctx)
 	}
 }
 
-// workTimer returns a function that waits until the process has worked for 5 ms. It waits for a
-// signal, since a blocking system call could keep the only processor for 20 ms.
-func workTimer(ctx context.Context) (await func() bool) {
+// workTimer returns a function for load.worked. It uses a signal, since a blocking system call could
+// keep the only processor for 20 ms.
+func workTimer() (start func() <-chan os.Signal, _ error) {
 	expired := make(chan os.Signal, 1)
 	signal.Notify(expired, unix.SIGVTALRM)
-	context.AfterFunc(ctx, func() { expired <- nil })
-	return func() bool {
-		_, err := unix.Setitimer(unix.ItimerVirtual, unix.MakeItimerval(0, 5*time.Millisecond))
-		return err == nil && <-expired != nil
+	set := func() error {
+		_, err := unix.Setitimer(unix.ItimerVirtual, unix.MakeItimerval(0, workSlice))
+		return err
 	}
+
+	return func() <-chan os.Signal {
+		_ = set() // it has worked before
+		select {
+		case <-expired: // nobody has waited for the last timer
+		default:
+		}
+		return expired
+	}, set()
 }
 
 // Used returns the processor time that the process has used so far.

@@ -1,10 +1,11 @@
-// Package cores runs a quiet process on one processor. With more, Go's scheduler wakes another
-// thread for nearly every goroutine that becomes ready, which takes a quarter of a quiet node's
-// processor time and delays its messages.
+// Package cores runs a process on one processor until work queues up. With more, Go's scheduler
+// wakes another thread for nearly every goroutine that becomes ready, which takes a quarter of a
+// node's processor time and delays its messages.
 package cores
 
 import (
 	"context"
+	"os"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -12,36 +13,79 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// quietWork is the processor time in a second below which a process is quiet. It is busy again once
-// it uses half of its one processor.
-const quietWork = 200 * time.Millisecond
+// fullPercent is the share of one processor's time from which a process needs more than one.
+const fullPercent = 90
 
-// Peers counts the process's connections to other nodes. Without any, the process keeps its
-// processors: a lone node would save little, and answer bursts a quarter later.
-var Peers atomic.Int32
+// queues is raised by WorkQueues.
+var queues = pace.NewSignal()
 
 // available is the value of GOMAXPROCS before it was last lowered.
 var available atomic.Int32
+
+// WorkQueues reports that work has queued up, so that more processors would help. The processor
+// time alone does not show that while the process waits for its clients or its disk between bursts.
+func WorkQueues() { queues.Raise() }
 
 // Count returns how many processors the process has when it is busy. Use it in place of
 // runtime.GOMAXPROCS(0).
 func Count() int { return max(runtime.GOMAXPROCS(0), int(available.Load())) }
 
-// adapt sets GOMAXPROCS until ctx ends. The function used returns the processor time so far. The
-// function await blocks until the process has used a few milliseconds more, and returns false if
-// it cannot.
-func adapt(ctx context.Context, used func() time.Duration, await func() bool) {
-	for before, works := used(), true; works && pace.Sleep(ctx, time.Second); before = used() {
-		if used()-before >= quietWork || Peers.Load() == 0 {
-			continue
-		}
+// load tells how busy the process is.
+type load struct {
+	used   func() time.Duration // returns the processor time so far
+	queues <-chan struct{}      // receives when work has queued up
+
+	// worked returns a channel that receives once the process has used some milliseconds more.
+	worked func() <-chan os.Signal
+}
+
+// adapt sets GOMAXPROCS until ctx ends.
+func (l load) adapt(ctx context.Context) {
+	for l.awaitCalm(ctx) {
 		available.Store(int32(runtime.GOMAXPROCS(0)))
 		runtime.GOMAXPROCS(1)
-		for busy := false; works && !busy; {
-			began, before := time.Now(), used()
-			works = await()
-			busy = 2*(used()-before) > time.Since(began) || Peers.Load() == 0
-		}
+		l.awaitBusy(ctx)
 		runtime.SetDefaultGOMAXPROCS()
 	}
+}
+
+// awaitCalm waits for a second in which one processor was enough. It returns false if ctx ends.
+func (l load) awaitCalm(ctx context.Context) bool {
+	for {
+		wasFull := l.measure()
+		if !pace.Sleep(ctx, time.Second) {
+			return false
+		}
+
+		select {
+		case <-l.queues:
+		default:
+			if !wasFull() {
+				return true
+			}
+		}
+	}
+}
+
+// awaitBusy waits until one processor is not enough, or ctx ends.
+func (l load) awaitBusy(ctx context.Context) {
+	for {
+		wasFull := l.measure()
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.queues:
+			return
+		case <-l.worked():
+			if wasFull() {
+				return
+			}
+		}
+	}
+}
+
+// measure returns a function that reports whether the process has filled a processor since this call.
+func (l load) measure() (wasFull func() bool) {
+	began, before := time.Now(), l.used()
+	return func() bool { return 100*(l.used()-before) >= fullPercent*time.Since(began) }
 }

@@ -2,10 +2,13 @@ package cores
 
 import (
 	"context"
+	"os"
 	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 func TestProcessorsFollowTheLoad(t *testing.T) {
@@ -14,19 +17,22 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 	if all == 1 {
 		t.Skip("this machine has one processor")
 	}
+
 	synctest.Test(t, func(t *testing.T) {
-		steps := []struct{ peers, percent, want int }{
-			{3, 90, all},
-			{3, 30, all},
-			{3, 10, 1},
-			{3, 30, 1},
-			{3, 60, all},
-			{3, 30, all},
-			{3, 0, 1},
-			{0, 1, all},
-			{1, 0, 1},
+		steps := []struct {
+			percent int
+			queues  bool
+			want    int
+		}{
+			{150, false, all},
+			{80, false, 1},
+			{95, false, all},
+			{0, false, 1},
+			{50, true, all},
+			{50, false, 1},
 		}
-		const step = 2500 * time.Millisecond
+		const step, slice = 2500 * time.Millisecond, 10 * time.Millisecond
+
 		began := time.Now()
 		used := func() (sum time.Duration) {
 			for i, s := range steps {
@@ -34,18 +40,27 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 			}
 			return sum
 		}
+		worked := func() <-chan os.Signal {
+			expired := make(chan os.Signal)
+			time.AfterFunc(slice, func() { close(expired) })
+			return expired
+		}
+		queues := pace.NewSignal()
 		ctx, stop := context.WithCancel(t.Context())
-		go adapt(ctx, used, func() bool {
-			time.Sleep(10 * time.Millisecond)
-			return ctx.Err() == nil
-		})
+		go load{used, queues, worked}.adapt(ctx)
+
 		for i, s := range steps {
-			Peers.Store(int32(s.peers))
-			time.Sleep(step)
+			for range step / slice {
+				if s.queues {
+					queues.Raise()
+				}
+				time.Sleep(slice)
+			}
 			if got := runtime.GOMAXPROCS(0); got != s.want || Count() != all {
 				t.Errorf("step %d: %d of %d processors, want %d of %d", i, got, Count(), s.want, all)
 			}
 		}
+
 		stop()
 		if time.Sleep(step); runtime.GOMAXPROCS(0) != all {
 			t.Error("the processors are not given back at the end")
