@@ -19,7 +19,7 @@ case $of in
 everyday) ## one node beside Mochi and Mosquitto: 1 or 20 messages under way, devices, visits, a home; 5 minutes
   CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" ./mochi
   speed TestEveryday foxmq "$@" ;;
-everyday-cluster) ## such loads on four nodes beside three NATS servers, on hosts 0.7 ms and 5 ms apart; 4 minutes
+everyday-cluster) ## such loads on four nodes beside three NATS servers, on hosts 0.7 to 5 ms apart; 5 minutes
   CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" tool
   within='unshare --map-root-user --net'
   speed TestEverydayCluster foxmq "$@" ;;

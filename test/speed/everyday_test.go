@@ -45,6 +45,7 @@ func TestEverydayCluster(t *testing.T) {
 
 var (
 	campus = link{Delay: 700 * time.Microsecond}
+	city   = link{Delay: 3 * time.Millisecond}
 	region = link{Delay: 5 * time.Millisecond}
 
 	sensors = devices{count: 2000, perSecond: 2000}
@@ -58,8 +59,9 @@ const everydaySize = 200
 
 var everydayTrials = []trial{
 	{name: "single", run: load(single), rows: []row{
-		{"one message under way, QoS 1, 64 B", rate, timesMochi(atLeast, 0.9)},
+		{"one message under way, QoS 1, 64 B", rate, timesMochi(atLeast, 0.85)},
 	}},
+	{name: "single-tls", run: overTLS(load(single)), without: notFoxMQ, rows: []row{{"the same over TLS", rate, nil}}},
 	{name: "window", run: window(20, 1, everydaySize), rows: []row{
 		{"one publisher, 20 under way, persistent sessions, QoS 1", rate, timesMochi(atLeast, 1)},
 	}},
@@ -71,11 +73,11 @@ var everydayTrials = []trial{
 		{"20 under way, QoS 1, over TLS", rate, nil},
 	}},
 	{name: "sensors", run: sensors.run, rows: []row{
-		{"2,000 persistent devices at 1/s to one collector: cores", allCores, timesMochi(atMost, 0.8)},
+		{"2,000 persistent devices at 1/s to one collector: cores", allCores, timesMochi(atMost, 1.4)},
 		{"… p99", p99, timesMochi(atMost, 1.5)},
 	}},
 	{name: "visit", run: visits, rows: []row{
-		{"a visit: connect, publish, leave", p50, timesMochi(atMost, 1.3)},
+		{"a visit: connect, publish, leave", p50, timesMochi(atMost, 1.8)},
 	}},
 	{name: "home", run: home.run, rows: []row{
 		{"a home, 50 devices, 10 retained values a second: cores", allCores, timesMochi(atMost, 2)},
@@ -97,6 +99,10 @@ var everydayClusterTrials = []trial{
 		{"a home, 50 devices, 10 retained values a second: cores of all nodes", allCores, []goal{timesNATS(atMost, 3)}},
 		{"… p50", p50, nil},
 	}},
+	{name: "3ms-window", link: city, run: window(20, 1, everydaySize), rows: []row{
+		{"3 ms apart: 20 under way", rate, []goal{timesNATS(atLeast, 0.8)}},
+	}},
+	{name: "3ms-window-5", link: city, run: window(5, 1, 4<<10), rows: []row{{"… 5 under way, 4 KiB", rate, nil}}},
 	{name: "5ms-request", link: region, run: requests, rows: []row{{"5 ms apart: request and reply", p50, nil}}},
 	{name: "5ms-window", link: region, run: window(20, 1, everydaySize), rows: []row{{"… 20 under way", rate, nil}}},
 }

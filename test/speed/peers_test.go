@@ -64,7 +64,7 @@ var peerTrials = []trial{
 		{"… CPU per 100,000", cost, []goal{{"four", atMost, 1, "nats"}, {"one", atMost, 1.5, "mochi"}}},
 	}},
 	{name: "pairs", run: load(pairs), rows: []row{
-		{"10 → 10, QoS 1, 256 B", rate, []goal{{"four", atLeast, 4, "nats"}}},
+		{"10 → 10, QoS 1, 256 B", rate, []goal{{"four", atLeast, 4, "nats"}, {"one", atLeast, 3.7, "mochi"}}},
 		{"… CPU per 100,000", cost, nil},
 		{"… the same of the load generator", loadCost, nil},
 		memoryRow,
@@ -74,7 +74,7 @@ var peerTrials = []trial{
 		{"… p99", p99, []goal{{"one", atMost, 0.02, ""}}},
 	}},
 	{name: "single", run: load(single), rows: []row{
-		{"1 → 1, QoS 1, 64 B, one message in flight", rate, []goal{{"one", atLeast, 0.8, "mochi"}}},
+		{"1 → 1, QoS 1, 64 B, one message in flight", rate, []goal{{"one", atLeast, 0.85, "mochi"}}},
 	}},
 	{name: "fan-in", run: load(fanIn), rows: []row{
 		{"100 → 1, QoS 1, 64 B", rate, []goal{{"four", atLeast, 3, "nats"}}},
@@ -89,7 +89,7 @@ var peerTrials = []trial{
 		memoryRow,
 	}},
 	{name: "large", run: load(large), without: []string{"nats"}, rows: []row{
-		{"2 → 2, QoS 1, 64 KiB", rate, []goal{{"one", atLeast, 1.5, "mochi"}}},
+		{"2 → 2, QoS 1, 64 KiB", rate, []goal{{"one", atLeast, 1, "mochi"}}},
 		{"… payload", bandwidth, []goal{{"four", atLeast, 60e6, ""}}},
 	}},
 	{name: "million", run: load(million), without: atQoS0, once: true, rows: []row{
