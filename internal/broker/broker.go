@@ -25,6 +25,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
 	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/internal/util/recycle"
 )
 
 // Broker serves MQTT clients. See the package comment.
@@ -52,6 +53,7 @@ type Broker struct {
 	departures *netio.Departures // paces the clients that leave
 	releases   *netio.Departures // the departures of clients with claims, which must not wait behind the others
 	arrivals   *netio.Arrivals
+	goroutines *recycle.Goroutines // for readers, writers and helpers
 	calls      *hookcall.Watcher
 	proof      claimProof
 	lastOwn    atomic.Int64 // when a transaction of this node was last applied, on the clock of elapsed
@@ -120,6 +122,7 @@ func New(config Config) (*Broker, error) {
 	b.unordered.index.mesh = config.Mesh
 	b.losses.Observe = config.Hooks.Dropped
 	b.quit, b.cancel = context.WithCancel(context.Background())
+	b.goroutines = recycle.NewGoroutines(b.quit)
 	if config.MosquittoStatistics && config.SysInterval > 0 {
 		b.mosquitto = newMosquittoStats(&b.config.Hooks.Observer)
 	}
@@ -249,7 +252,7 @@ func (b *Broker) handle(conn net.Conn, listener *listenerUse, after mark) {
 		c.closeUnread(refusal)
 		return
 	}
-	go c.serve()
+	b.goroutines.Go(c.serve)
 }
 
 // elapsed reads the broker's clock: nanoseconds since the broker was created. The clock is

@@ -86,12 +86,30 @@ func (c *client) closeOnPanic(topic string, f func()) {
 // CloseOnPanic is closeOnPanic for work without a message at hand. It implements netio.Owner.
 func (c *client) CloseOnPanic(f func()) { c.closeOnPanic("", f) }
 
-// goHelper runs f on a goroutine that the connection's end waits for. A panic closes the connection.
-func (c *client) goHelper(f func()) { c.helpers.Go(func() { c.CloseOnPanic(f) }) }
+// goAwaited runs f on a goroutine that the connection's end waits for.
+func (c *client) goAwaited(f func()) {
+	c.helpers.Add(1)
+	c.broker.goroutines.Go(func() {
+		defer c.endHelper()
+		f()
+	})
+}
+
+// endHelper is deferred by the goroutines of goAwaited. After a panic the connection's end must not
+// go on, since shared state may be damaged.
+func (c *client) endHelper() {
+	if value := recover(); value != nil {
+		panic(value)
+	}
+	c.helpers.Done()
+}
+
+// goHelper is goAwaited for work whose panic closes the connection.
+func (c *client) goHelper(f func()) { c.goAwaited(func() { c.CloseOnPanic(f) }) }
 
 // goVital is goHelper for work that the connection's end needs. A panic ends the process.
 func (c *client) goVital(f func()) {
-	c.helpers.Go(func() {
+	c.goAwaited(func() {
 		defer c.exitOnPanic()
 		f()
 	})

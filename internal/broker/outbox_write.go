@@ -69,7 +69,7 @@ func (o *outbox) wakeWriter() {
 	case o.writing:
 	case o.hasOutput():
 		o.writing = true
-		o.client.helpers.Go(o.write)
+		o.client.goAwaited(o.write)
 	default:
 		o.watchAcks()
 	}

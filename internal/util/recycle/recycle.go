@@ -1,5 +1,6 @@
-// Package recycle reuses the buffers through which large messages pass. Clearing a new buffer, and
-// collecting it as garbage, takes several times as long as copying a message into a used one.
+// Package recycle reuses the buffers through which large messages pass, and goroutines. Clearing a
+// new buffer, and collecting it as garbage, takes several times as long as copying a message into a
+// used one.
 package recycle
 
 import "sync"
