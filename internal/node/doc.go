@@ -6,7 +6,7 @@
 // The rounds that the driver decides go to the applier (package applier), which calls the Consumer;
 // apply.go has the node's own reactions to the applied state. Peers' messages arrive through
 // Message, which verifies signatures on the peer's goroutine and puts the message into that peer's
-// mailbox, a queue that the loop reads. A lone member signs only the events that leave it (sign.go).
+// mailbox, a queue that the loop reads. A lone member signs only what leaves it (sign.go).
 //
 // Every queue on this path is bounded, and a full queue slows down its producer. A full pool blocks
 // Pool.Submit. If decided rounds pile up before the applier, the loop first stops packing own

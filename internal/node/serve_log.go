@@ -106,11 +106,12 @@ func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 	s.node.cfg.Logger.Info("sending log to peer", s.name(peer), zap.Uint64("birth_round", birth))
 	w := codec.NewBlockWriter(answer)
 	_ = w.Number(p.Pending) // if this fails, w.End returns the error
+	signer := logSigner{node: s.node}
 	err := s.eachRecord(t.Item, func(record []byte) error {
 		if born, err := event.BirthRound(record); err != nil || born < birth {
 			return err
 		}
-		record, err := s.node.signedRecord(record)
+		record, err := signer.sign(record)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/ecdsa"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
@@ -55,15 +56,33 @@ func (n *Node) encodeBase(s *driver.Snapshot) []byte {
 	return base.Append(nil)
 }
 
-// signedRecord returns a record of the log with its event's signature.
-func (n *Node) signedRecord(record []byte) ([]byte, error) {
+// A peer may ask for the same log again and again, so signing it pauses. That leaves it about the
+// rate at which the peer can verify.
+const (
+	signedAtOnce = 100
+	signingPause = 10 * time.Millisecond
+)
+
+// logSigner signs the records of a log that is being served.
+type logSigner struct {
+	node  *Node
+	count int
+}
+
+// sign returns a record with its event's signature.
+func (s *logSigner) sign(record []byte) ([]byte, error) {
+	n := s.node
 	if !n.lone() { // the log begins anew with each list of members
 		return record, nil
 	}
-
 	e, _, err := event.Decode(record, n.domain)
 	if err != nil || e.IsSigned() {
 		return record, err
+	}
+
+	s.count++
+	if s.count%signedAtOnce == 0 {
+		time.Sleep(signingPause)
 	}
 	return signed(e, n.cfg.Key).Append(nil), nil
 }

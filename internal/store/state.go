@@ -16,6 +16,8 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/cores"
 )
 
 var (
@@ -279,6 +281,7 @@ const manyChanges = 4096
 // write applies the changes in a transaction and returns the new number of records.
 func (s *state) write(tx *bbolt.Tx, changes []change) (records uint64, err error) {
 	if len(changes) >= manyChanges {
+		cores.WantAll() // as in reader.next
 		stop := allowReadAhead(tx)
 		defer stop()
 	}

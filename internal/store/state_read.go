@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/foxmq/foxmq/internal/util/cores"
 )
 
 // chunkBytes is about how much is copied out of the file at a time.
@@ -41,6 +43,9 @@ func (r *reader) next() error {
 	if r.ended {
 		return nil
 	}
+
+	// A goroutine keeps its processor while a page of the map is read from the disk.
+	cores.WantAll()
 	return r.state.guard("read", func() error {
 		if r.cursor == nil {
 			b := r.tx.Bucket(bucketRecords)

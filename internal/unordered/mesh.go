@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/sha256"
 	"encoding/binary"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/keyvalue"
+	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -98,7 +98,7 @@ func New(cfg Config) *Mesh {
 		incarnation:   newIncarnation(time.Now()),
 		started:       time.Now(),
 		newList:       pace.NewSignal(),
-		followerTurns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		followerTurns: make(chan struct{}, max(1, cores.Count()/2)),
 		own:           newSubscriptions(cfg.Self),
 		index:         index{groups: map[string]*group{}},
 		nodes:         map[int]*node{},

@@ -21,12 +21,12 @@ func Adapt(ctx context.Context) {
 		return
 	}
 	if worked, err := workTimer(); err == nil {
-		load{used: Used, queues: queues, worked: worked}.adapt(ctx)
+		load{used: Used, wanted: wanted, worked: worked}.adapt(ctx)
 	}
 }
 
-// workTimer returns a function for load.worked. It uses a signal, since a blocking system call could
-// keep the only processor for 20 ms.
+// workTimer returns a function for load.worked. It uses a signal, since a blocking system call
+// could keep the only processor for 20 ms.
 func workTimer() (start func() <-chan os.Signal, _ error) {
 	expired := make(chan os.Signal, 1)
 	signal.Notify(expired, unix.SIGVTALRM)

@@ -16,15 +16,15 @@ import (
 // fullPercent is the share of one processor's time from which a process needs more than one.
 const fullPercent = 90
 
-// queues is raised by WorkQueues.
-var queues = pace.NewSignal()
+// wanted is raised by WantAll.
+var wanted = pace.NewSignal()
 
 // available is the value of GOMAXPROCS before it was last lowered.
 var available atomic.Int32
 
-// WorkQueues reports that work has queued up, so that more processors would help. The processor
-// time alone does not show that while the process waits for its clients or its disk between bursts.
-func WorkQueues() { queues.Raise() }
+// WantAll gives the process all its processors for a second or two. It is for a need that processor
+// time does not show: work that queues up in bursts, or that holds a processor while it waits.
+func WantAll() { wanted.Raise() }
 
 // Count returns how many processors the process has when it is busy. Use it in place of
 // runtime.GOMAXPROCS(0).
@@ -33,7 +33,7 @@ func Count() int { return max(runtime.GOMAXPROCS(0), int(available.Load())) }
 // load tells how busy the process is.
 type load struct {
 	used   func() time.Duration // returns the processor time so far
-	queues <-chan struct{}      // receives when work has queued up
+	wanted <-chan struct{}      // receives after WantAll
 
 	// worked returns a channel that receives once the process has used some milliseconds more.
 	worked func() <-chan os.Signal
@@ -58,7 +58,7 @@ func (l load) awaitCalm(ctx context.Context) bool {
 		}
 
 		select {
-		case <-l.queues:
+		case <-l.wanted:
 		default:
 			if !wasFull() {
 				return true
@@ -74,7 +74,7 @@ func (l load) awaitBusy(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.queues:
+		case <-l.wanted:
 			return
 		case <-l.worked():
 			if wasFull() {
@@ -84,7 +84,7 @@ func (l load) awaitBusy(ctx context.Context) {
 	}
 }
 
-// measure returns a function that reports whether the process has filled a processor since this call.
+// measure returns a function that reports whether the process has filled a processor since.
 func (l load) measure() (wasFull func() bool) {
 	began, before := time.Now(), l.used()
 	return func() bool { return 100*(l.used()-before) >= fullPercent*time.Since(began) }

@@ -21,7 +21,7 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		steps := []struct {
 			percent int
-			queues  bool
+			wanted  bool
 			want    int
 		}{
 			{150, false, all},
@@ -45,14 +45,14 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 			time.AfterFunc(slice, func() { close(expired) })
 			return expired
 		}
-		queues := pace.NewSignal()
+		wanted := pace.NewSignal()
 		ctx, stop := context.WithCancel(t.Context())
-		go load{used, queues, worked}.adapt(ctx)
+		go load{used, wanted, worked}.adapt(ctx)
 
 		for i, s := range steps {
 			for range step / slice {
-				if s.queues {
-					queues.Raise()
+				if s.wanted {
+					wanted.Raise()
 				}
 				time.Sleep(slice)
 			}
