@@ -217,5 +217,6 @@ func (auth *authenticator) check(
 	}
 	auth.counters.checking.Add(1)
 	defer auth.counters.checking.Add(-1)
+	cores.WantAll() // on a single processor, messages would wait for the hash
 	return h.Matches(password), nil
 }

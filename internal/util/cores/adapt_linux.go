@@ -10,8 +10,8 @@ import (
 )
 
 // workSlice is the processor time after which the process checks whether it needs more processors.
-// Shorter bursts, such as a small checkpoint, are over before another processor would help.
-const workSlice = 15 * time.Millisecond
+// A small checkpoint or garbage collection must not fill it, since those come every second.
+const workSlice = 50 * time.Millisecond
 
 // Adapt lowers GOMAXPROCS to 1 whenever that is enough, until ctx ends, unless the variable of that
 // name is set. Its timer counts processor time, so it notices a burst soon, and never wakes an idle

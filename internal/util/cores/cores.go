@@ -13,8 +13,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// fullPercent is the share of one processor's time from which a process needs more than one.
-const fullPercent = 90
+// A process needs more than one processor from these percentages of one processor's time. The same
+// work takes longer while it has several.
+const (
+	busyOnOne     = 90
+	busyOnSeveral = 100
+)
 
 // wanted is raised by WantAll.
 var wanted = pace.NewSignal()
@@ -52,7 +56,7 @@ func (l load) adapt(ctx context.Context) {
 // awaitCalm waits for a second in which one processor was enough. It returns false if ctx ends.
 func (l load) awaitCalm(ctx context.Context) bool {
 	for {
-		wasFull := l.measure()
+		percent := l.measure()
 		if !pace.Sleep(ctx, time.Second) {
 			return false
 		}
@@ -60,7 +64,7 @@ func (l load) awaitCalm(ctx context.Context) bool {
 		select {
 		case <-l.wanted:
 		default:
-			if !wasFull() {
+			if percent() < busyOnSeveral {
 				return true
 			}
 		}
@@ -70,22 +74,22 @@ func (l load) awaitCalm(ctx context.Context) bool {
 // awaitBusy waits until one processor is not enough, or ctx ends.
 func (l load) awaitBusy(ctx context.Context) {
 	for {
-		wasFull := l.measure()
+		percent := l.measure()
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.wanted:
 			return
 		case <-l.worked():
-			if wasFull() {
+			if percent() >= busyOnOne {
 				return
 			}
 		}
 	}
 }
 
-// measure returns a function that reports whether the process has filled a processor since.
-func (l load) measure() (wasFull func() bool) {
+// measure returns a function that tells what share of a processor the process has used since.
+func (l load) measure() (percent func() float64) {
 	began, before := time.Now(), l.used()
-	return func() bool { return 100*(l.used()-before) >= fullPercent*time.Since(began) }
+	return func() float64 { return 100 * (l.used() - before).Seconds() / time.Since(began).Seconds() }
 }

@@ -26,7 +26,7 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 		}{
 			{150, false, all},
 			{80, false, 1},
-			{95, false, all},
+			{105, false, all},
 			{0, false, 1},
 			{50, true, all},
 			{50, false, 1},
