@@ -16,14 +16,10 @@ import (
 // maxUnreported acknowledgements wait (docs/reference/semantics.md, "Sessions").
 const reportDelay = 100 * time.Millisecond
 
-// worthReporting reports whether so many acknowledgements are reported at once, unless an earlier
-// report is still being ordered. A delivery that is done before the nodes next vote is never hashed
-// or stored, and under load they vote several times in a reportDelay. In a cluster they do so less
-// often, and each report keeps a round from waiting for the publishers.
-func (b *Broker) worthReporting(done int) bool {
-	const alone, inCluster = 32, 256
-	return done >= inCluster || done >= alone && b.config.Alone()
-}
+// worthReporting is how many acknowledgements are reported at once, unless an earlier report is
+// still being ordered. A delivery that is done before the nodes next vote is never hashed or
+// stored, and under load they vote several times in a reportDelay.
+const worthReporting = 32
 
 // maxUnreported returns how many acknowledgements may wait for a report. Their deliveries still take
 // room in the session.
@@ -55,7 +51,7 @@ func (o *outbox) reportDue() {
 
 	wait := reportDelay - time.Duration(o.client.broker.elapsed()-o.lastReport)
 	switch {
-	case urgent, done >= o.maxUnreported(), wait <= 0, o.reports == 0 && o.client.broker.worthReporting(done):
+	case urgent, done >= o.maxUnreported(), wait <= 0, done >= worthReporting && o.reports == 0:
 		o.report()
 	case !o.delayed:
 		o.delayed = true
