@@ -100,6 +100,7 @@ func (l *loop) config() driver.Config {
 		Link:      l.link,
 		Refills:   func() bool { return n.Level() >= level.Refills },
 		Count:     n.pool.Count,
+		Patient:   func() bool { return n.pool.OnlyReports() && !n.carrier.Waiting() },
 		Engine:    consensus.Config{SnapshotEvery: snapshotEvery, Alone: true},
 		Policy:    n.cfg.Policy,
 		Limits:    n.eventLimits(),

@@ -12,7 +12,7 @@ import (
 const handlingTime = 20 * time.Microsecond
 
 // Without the wait for its refills, a window takes six delays. The reports of a persistent
-// subscriber's acknowledgements are other transactions, so rounds wait less often beside them.
+// subscriber's acknowledgements must not keep the rounds from waiting.
 func TestAFullWindowSavesARound(t *testing.T) {
 	for _, c := range []struct {
 		name       string
@@ -20,7 +20,7 @@ func TestAFullWindowSavesARound(t *testing.T) {
 		delays     float64
 	}{
 		{"clean subscriber", client.Options{}, 4.5},
-		{"persistent subscriber", client.Options{ClientID: "persistent", SessionExpiry: 3600}, 5.6},
+		{"persistent subscriber", client.Options{ClientID: "persistent", SessionExpiry: 3600}, 4.5},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			runCounted(t, 4, func(l *life) {

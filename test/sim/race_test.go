@@ -52,7 +52,7 @@ var contests = []contest{
 	{"Lies, 1 δ late", lying(1), fromAnyMember(rightfulBid), unpromised, unpromised},
 	{"Lies, 2 δ late", lying(2), fromAnyMember(rightfulBid), never, never},
 	{"Lies, and ignores the bid for 1 δ", ignoring(), fromAnyMember(rightfulBid), unpromised, unpromised},
-	{"The same, and makes rounds wait", marking(), fromAnyMember(rightfulBid), unpromised, unpromised},
+	{"The same, and makes rounds wait", marking(), fromAnyMember(rightfulBid), never, unpromised},
 	{"Lies, and slows the others", slowing(0), fromAnyMember(rightfulBid), unpromised, unpromised},
 	{"The same, 2 δ late", slowing(2), fromAnyMember(rightfulBid), unpromised, unpromised},
 	{"The same, 5 δ late", slowing(5), fromAnyMember(rightfulBid), unpromised, unpromised},

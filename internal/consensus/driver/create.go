@@ -320,6 +320,11 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 		e.BirthRound = max(e.BirthRound, o.event.BirthRound)
 	}
 
+	if d.cfg.Coin != nil {
+		e.Coin = d.cfg.Coin()
+	}
+	d.mark(e)
+
 	if d.hasPayload() {
 		e.Payload = d.cfg.Source.Fill(nil, Incarnation(d.cfg.Epoch, c.first), d.payloadLimit())
 		learned = max(learned, d.filledAt())
@@ -329,10 +334,6 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 		learned += d.cfg.Ahead()
 	}
 	e.Time = max(e.Time, learned)
-	if d.cfg.Coin != nil {
-		e.Coin = d.cfg.Coin()
-	}
-	d.markRefill(e)
 	return e
 }
 

@@ -88,7 +88,7 @@ type Config struct {
 	// returns an error, the event is not created, and the driver tries again with the next Tick.
 	Sign func(*event.Event) error
 	// Coin returns an own event's random byte, which breaks ties in elections and should be
-	// unpredictable. If Coin is nil, the byte is 0. The driver may replace bit 1; see Refills.
+	// unpredictable. If Coin is nil, the byte is 0. The driver may set bits 1 and 2; see Refills.
 	Coin func() byte
 	// Ahead returns how many ns to add to this node's clock for the times of own events, so that
 	// they can follow the cluster's time without a clock step. The result must never decrease. Nil
@@ -103,8 +103,12 @@ type Config struct {
 	// Refills reports whether rounds may wait for the clients that they answer (refill.go). All
 	// members must know the mark for that, since older programs set its bit at random. Nil means no.
 	Refills func() bool
-	// Count returns how many transactions wait in the Source. It is required if Refills is set.
+	// Count returns how many commands of this node's own clients wait in the Source. It is required
+	// if Refills is set.
 	Count func() int
+	// Patient reports whether nobody waits for the transactions in the Source, so that they need not
+	// keep a round from waiting. Nil means that somebody does.
+	Patient func() bool
 
 	Engine   consensus.Config // the driver sets Engine.Members
 	Policy   Policy

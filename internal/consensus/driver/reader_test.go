@@ -10,6 +10,7 @@ import (
 func TestReaderOnlyOrders(t *testing.T) {
 	log := logOf(t, 20)
 	n := start(4, Reader)
+	n.cfg.Refills = func() bool { return true } // as on every node
 	gap := len(log) / 2
 	n.hand(0, log[:gap]...)
 	n.hand(0, log[gap+1:]...)

@@ -13,12 +13,14 @@ import (
 //
 // A member whose clients behave like this makes an event as soon as their refill is complete, and
 // marks it. When a marked event is ordered, all members wait for the next one of its creator before
-// they open a round. No transaction waits for the rest of its refill, since a bid would then lose
-// races. Only the timing of events depends on any of this.
+// they open a round. The first transactions of a refill are not held back for the rest, since a bid
+// would then lose races. Only the timing of events depends on any of this.
 
 const (
 	// refillMark is the bit of event.Event.Coin that says that the event completes a refill.
 	refillMark = 1 << 1
+	// patientMark is the bit that says that nobody waits for the event's transactions.
+	patientMark = 1 << 2
 	// usualTurnaround is how many ns a client nearby may need for a refill.
 	usualTurnaround = 1e6
 	// Events are marked from a refill.score of leastScore on. One refill in time proves nothing,
@@ -61,7 +63,12 @@ func awaitsAfter(round uint64) bool { return round%2 == 0 }
 
 // usesMarks reports whether the rules of this file apply.
 func (d *Driver) usesMarks() bool {
-	return len(d.peers) > 1 && d.cfg.Refills != nil && d.cfg.Refills()
+	return len(d.peers) > 1 && !d.reader() && d.cfg.Refills != nil && d.cfg.Refills()
+}
+
+// hasPressingPayload reports whether somebody waits for the transactions of the next own event.
+func (d *Driver) hasPressingPayload() bool {
+	return d.hasPayload() && (d.cfg.Patient == nil || !d.cfg.Patient())
 }
 
 // refillWait returns for how many ns a refill is awaited. That stays below the two delays that the
@@ -156,13 +163,16 @@ func (d *Driver) noteSubmitted() {
 	}
 }
 
-// markRefill sets or clears the mark of a new own event.
-func (d *Driver) markRefill(e *event.Event) {
+// mark sets or clears the marks of a new own event, before it gets its payload.
+func (d *Driver) mark(e *event.Event) {
 	if !d.usesMarks() {
 		return
 	}
 
-	e.Coin &^= refillMark
+	e.Coin &^= refillMark | patientMark
+	if d.hasPayload() && !d.hasPressingPayload() {
+		e.Coin |= patientMark
+	}
 	if d.refill.complete() {
 		e.Coin |= refillMark
 		d.refill.missing = 0
@@ -180,7 +190,7 @@ func (d *Driver) noteRefill(e *event.Event) {
 	switch {
 	case e.Creator == d.self:
 		r.missing -= e.Transactions()
-	case !expected && len(e.Payload) > 0:
+	case !expected && len(e.Payload) > 0 && e.Coin&patientMark == 0:
 		r.otherAt = cmp.Or(r.otherAt, d.time)
 	}
 }
@@ -196,9 +206,11 @@ func (d *Driver) awaitRefills(openAt int64) int64 {
 		return openAt
 	}
 
-	expectsOwn := r.missing > 0 && d.time < r.till
+	expectsOwn := r.prompt() && r.missing > 0 && d.time < r.till
 	switch {
-	case !expectsOwn && d.hasPayload():
+	case openAt > d.decidedAt+4*d.creator.median: // the refills are long overdue
+		return openAt
+	case !expectsOwn && d.hasPressingPayload():
 		return openAt
 	case r.otherAt == 0:
 		return openAt + d.refillWait()

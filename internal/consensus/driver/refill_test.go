@@ -44,7 +44,7 @@ func TestFalseMarksCostLittle(t *testing.T) {
 
 	// Half a delay, in every second round.
 	c := startMarkedCluster(t, true, lying)
-	if got := roundTime(c); got > usual+c.delay*3/10 {
+	if got := roundTime(c); got <= usual || got > usual+c.delay*3/10 {
 		t.Errorf("false marks make a round take %d ns instead of %d", got, usual)
 	}
 }
@@ -55,16 +55,16 @@ func TestTheMarkLeavesTheVote(t *testing.T) {
 		refill     refill
 		coin, want byte
 	}{
-		{4, refill{}, 0b11, 0b01},
+		{4, refill{}, 0b111, 0b01},
 		{4, refill{}, 0b10, 0b00},
 		{4, refill{missing: 1, arrived: true, score: leastScore}, 0b01, 0b11},
 		{4, refill{missing: 1, arrived: true, score: leastScore}, 0b00, 0b10},
 		{1, refill{missing: 1, arrived: true, score: leastScore}, 0b01, 0b01},
 	} {
-		d := New(Config{Members: c.members, Refills: func() bool { return true }})
+		d := New(Config{Members: c.members, Source: &(&node{}).load, Refills: func() bool { return true }})
 		d.refill = c.refill
 		e := &event.Event{Coin: c.coin}
-		d.markRefill(e)
+		d.mark(e)
 
 		if e.Coin != c.want {
 			t.Errorf("%+v: the coin is %02b", c, e.Coin)

@@ -61,6 +61,7 @@ type Pool struct {
 	first   uint64 // number of the oldest flying transaction
 	next    int    // how many flying transactions are in events that are not stale
 	news    bool   // a transaction began to wait since News was last called
+	mixed   bool   // since waiting was last empty, it has got other transactions than reports
 	bytes   int    // size of all transactions in the pool, with overhead
 
 	unsettled map[fair.Key]*unsettled // the clients whose CONNECT awaits its verdict
@@ -87,6 +88,7 @@ type transaction struct {
 	awaitsVerdict bool          // see verdict.go
 	end           bool          // it ends a connection
 	lingers       bool          // see mayLinger
+	report        bool          // it reports a client's acknowledgements, and may linger
 	large         bool          // it counts in the bulkWindow
 	split         bool          // it is sent in pieces even if it fits into an event
 	recycles      bool          // its command's memory is from package recycle
@@ -158,6 +160,13 @@ func (p *Pool) Count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.waiting.Len()
+}
+
+// OnlyReports reports whether all that waits for an event are reports of acknowledgements.
+func (p *Pool) OnlyReports() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.mixed && p.waiting.Len() > 0 && p.next == p.flying.Len()
 }
 
 // News reports whether a transaction has become ready for an event since the last call.

@@ -47,12 +47,14 @@ func (p *Pool) submit(from fair.Key, cmd command.Command, token effect.Token, ac
 
 	c, connect := cmd.(*command.Connect)
 	_, end := cmd.(*command.End)
+	ack, report := cmd.(*command.Ack)
 	p.add(from, &transaction{
 		command: b.keep(from, b.scratch),
 		token:   token,
 		connect: connect,
 		end:     end,
 		lingers: mayLinger(cmd),
+		report:  report && !ack.Prompt,
 		cost:    int32(cost),
 		work:    work(cmd),
 		since:   since,
@@ -203,6 +205,7 @@ func (p *Pool) put(from fair.Key, t *transaction) bool {
 // caller holds mu.
 func (p *Pool) enqueue(from fair.Key, t *transaction) bool {
 	held := p.bulk.shut() && !p.waits()
+	p.mixed = !t.report || p.mixed && p.waiting.Len() > 0
 	if t.end && t.work > 0 {
 		p.waiting.Spread(from, int64(t.cost))
 	}
