@@ -20,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/clock"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/panics"
+	"github.com/foxmq/foxmq/internal/util/recycle"
 )
 
 // ownLocks has the functions, by prefix, whose locks belong to one client.
@@ -111,6 +112,7 @@ func newIdleClient(t *testing.T) *client {
 
 	config := Config{Logins: idleLogins{}}.withDefaults()
 	b := &Broker{config: config.Fixed, stopwatch: clock.NewStopwatch(), turns: fair.NewTurns(1, 1)}
+	b.goroutines = recycle.NewGoroutines(t.Context())
 	b.SetLimits(config.Limits)
 	c := newClient(b, theirs, &listenerUse{})
 	c.id = "victim"

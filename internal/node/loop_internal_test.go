@@ -20,7 +20,7 @@ import (
 
 // TestLevel1Engine: rounds are decided with the same settings as the recordings in package driver.
 func TestLevel1Engine(t *testing.T) {
-	l := loop{node: &Node{list: &membership.List{}}}
+	l := loop{node: &Node{shared: &shared{}, list: &membership.List{}}}
 	l.node.cfg.Memory = memory.NewGauge(memory.Limit{})
 	if got, want := l.config().Engine, (consensus.Config{SnapshotEvery: 32, Alone: true}); got != want {
 		t.Errorf("the engine's settings are %+v, want %+v", got, want)
