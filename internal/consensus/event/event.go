@@ -56,7 +56,7 @@ type Event struct {
 	Parents []Parent
 
 	Time      int64  // when the creator got the newest parent or took the payload, by its clock, ns since 1970
-	Coin      byte   // bit 0 is a random vote, which breaks ties in elections; bit 1 is a mark for the driver
+	Coin      byte   // bit 0 is a random vote, which breaks ties in elections; bits 1 and 2 are marks
 	Payload   []byte // transactions, each a uvarint length and that many bytes
 	Signature Signature
 

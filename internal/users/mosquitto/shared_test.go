@@ -57,7 +57,7 @@ func answers(r *users.Rules, client, filter string) [6]bool {
 func TestAnIDThatChangesAPatternsMeaningGetsItsOwnRules(t *testing.T) {
 	for pattern, client := range map[string]string{
 		"read $foxmq/%c/#":      "claim",
-		"read $foxmq/pre%c/#":   "sence",
+		"read $foxmq/pres%c/#":  "ence",
 		"write $fox%c/client/#": "mq",
 		"read $q%c/jobs":        "ueue",
 		"read $e%c/#":           "lection",
