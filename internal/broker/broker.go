@@ -53,7 +53,7 @@ type Broker struct {
 	departures *netio.Departures // paces the clients that leave
 	releases   *netio.Departures // the departures of clients with claims, which must not wait behind the others
 	arrivals   *netio.Arrivals
-	goroutines *recycle.Goroutines // for readers, writers and helpers
+	goroutines *recycle.Goroutines // for writers and helpers
 	calls      *hookcall.Watcher
 	proof      claimProof
 	lastOwn    atomic.Int64 // when a transaction of this node was last applied, on the clock of elapsed
@@ -252,7 +252,7 @@ func (b *Broker) handle(conn net.Conn, listener *listenerUse, after mark) {
 		c.closeUnread(refusal)
 		return
 	}
-	b.goroutines.Go(c.serve)
+	go c.serve() // not on a spare goroutine, since hooks may lock it to a thread
 }
 
 // elapsed reads the broker's clock: nanoseconds since the broker was created. The clock is
