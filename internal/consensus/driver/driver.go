@@ -88,7 +88,7 @@ type Config struct {
 	// returns an error, the event is not created, and the driver tries again with the next Tick.
 	Sign func(*event.Event) error
 	// Coin returns an own event's random byte, which breaks ties in elections and should be
-	// unpredictable. If Coin is nil, the byte is 0. The driver may set bits 1 and 2; see Refills.
+	// unpredictable. If Coin is nil, the byte is 0. The driver may replace bits 1 and 2; see Refills.
 	Coin func() byte
 	// Ahead returns how many ns to add to this node's clock for the times of own events, so that
 	// they can follow the cluster's time without a clock step. The result must never decrease. Nil

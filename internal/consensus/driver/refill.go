@@ -34,7 +34,7 @@ const (
 // driver's own time.
 type refill struct {
 	expected members // the last round has ordered a marked event of these, and their next has not come
-	otherAt  int64   // when a peer first sent other transactions since the last own witness; 0 if none has
+	otherAt  int64   // when a peer first sent pressing transactions since the last own witness; 0: none
 
 	// The present refill of this node's clients.
 	missing int   // transactions that were ordered, less those that have entered events since
@@ -197,7 +197,7 @@ func (d *Driver) noteRefill(e *event.Event) {
 
 // awaitRefills returns until when an event that could open a round since openAt waits for refills.
 //
-// It does not wait at the cost of other transactions. A later bid could overtake them meanwhile,
+// It does not wait at the cost of pressing transactions. A later bid could overtake them meanwhile,
 // and a liar can cause the wait. Nor does it if it completes a refill, or two members could wait
 // for each other.
 func (d *Driver) awaitRefills(openAt int64) int64 {
